@@ -1,7 +1,6 @@
 // From the arguments of a method to the arguments on the wire: the one encoder that reads the layouts of the generated table.
 import { isBytes } from "../resp/bytes.js";
 import { TAKES_OVER } from "../generated/commands.js";
-import { warnOnce } from "../errors/options.js";
 import { membersOf } from "./names.js";
 import type { Arg } from "../resp/codec.js";
 
@@ -14,6 +13,9 @@ export function isValue(given: unknown): given is Arg {
 export function isPlain(given: unknown): given is Record<string, unknown> {
   return typeof given === "object" && given !== null && !Array.isArray(given) && !(Symbol.toStringTag in given);
 }
+
+const isNumeric = (given: unknown): given is number | bigint | string =>
+  typeof given === "number" || typeof given === "bigint" || (typeof given === "string" && /^\d+$/.test(given));
 
 /** What a layout is made of; scripts/generate.mjs writes it. */
 const enum Kind {
@@ -155,8 +157,7 @@ export class Command {
         } else if (kind === Kind.List) {
           this.#many(wire, arg);
         } else if (kind === Kind.Counted) {
-          // Values follow the keys of a script, so the engine cannot tell that a count was taken for a key.
-          if ((typeof arg === "number" || typeof arg === "bigint") && this.#layout.endsWith("# *")) this.#warnOfCount();
+          if (isNumeric(arg) && this.#layout.endsWith("# *")) return this.#withKeyCount(wire, arg, args.slice(at, end));
           const counted = wire.push(0);
           if (names.length > 1) this.#groups(wire, names, arg, names[1] === "value");
           else this.#many(wire, arg);
@@ -179,9 +180,15 @@ export class Command {
     return wire;
   }
 
-  #warnOfCount(): void {
-    const { method } = this;
-    warnOnce(`${method}() takes a number as the name of a key, not as the number of keys. Pass the keys as an array: ${method}(…, ["key"], "arg"), or [] for none`);
+  /** Completes a script's call in Redis' form: the number of keys, the keys, and the other arguments. */
+  #withKeyCount(wire: Arg[], count: number | bigint | string, rest: readonly unknown[]): Arg[] {
+    const start = wire.push(count);
+    for (const arg of rest) this.#many(wire, arg);
+    const most = wire.length - start;
+    // A string of digits could be either a count or a key.
+    if (typeof count !== "string" && Number.isInteger(Number(count)) && count >= 0 && count <= most) return wire;
+    const got = typeof count === "string" ? `the string "${count}"` : count;
+    throw new TypeError(`${this.method}() expects an array of keys, or their number from 0 to ${most}, got ${got}`);
   }
 
   /** Options go to the wire in the order of the layout: in a few commands one refers to the one before. */

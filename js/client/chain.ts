@@ -7,7 +7,7 @@ import { isOversized, thrownFor } from "../errors/oversized.js";
 import { COMMANDS, type Commands, type ScriptMethod, type Waiting } from "../generated/commands.js";
 import type { Integer, Many } from "../engine/types.js";
 import type { Arg, Reply } from "../resp/codec.js";
-import type { ScriptArgs, ScriptOptions } from "./script.js";
+import { keyCountOf, type ScriptArgs, type ScriptOptions } from "./script.js";
 
 /** The commands as methods that return their reply. */
 export type Sync<C> = { [K in keyof C]: ForScripts<K, Reply> & Direct<C[K]> };
@@ -122,7 +122,8 @@ class Gathered {
     return this;
   }
 
-  script(source: string, { keys = 0 }: ScriptOptions = {}): (...args: Arg[]) => this {
+  script(source: string, options: ScriptOptions = {}): (...args: Arg[]) => this {
+    const keys = keyCountOf(options);
     return (...args) => this.call("EVAL", source, keys, ...args);
   }
 

@@ -17,7 +17,7 @@ import { sessionsOf } from "./local-sessions.js";
 import { executors, AsyncClient } from "./portable.js";
 import type { Reply } from "../resp/codec.js";
 import { scan, scanPairs, scoreOf } from "./scan.js";
-import { isUnknown, type Script, type ScriptOptions } from "./script.js";
+import { isUnknown, keyCountOf, type Script, type ScriptOptions } from "./script.js";
 import { type Listener, type SubscribeOptions, Subscription } from "./subscription.js";
 
 /** Every command that does not wait is a method: see {@link Commands}. */
@@ -154,10 +154,11 @@ export class Cachelet<B = string> {
   }
 
   /** Makes a function of a script in Lua. */
-  script<const K extends number = 0>(source: string, { keys }: ScriptOptions<K> = {}): Script<K> {
+  script<const K extends number = 0>(source: string, options: ScriptOptions<K> = {}): Script<K> {
+    const keys = keyCountOf(options);
     let sha: Reply = null;
     const run = (...args: Arg[]): Reply => {
-      const send = () => this.call("EVALSHA", sha as Arg, keys ?? 0, ...args);
+      const send = () => this.call("EVALSHA", sha as Arg, keys, ...args);
       try {
         if (sha !== null) return send();
       } catch (error) {

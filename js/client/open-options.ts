@@ -1,5 +1,5 @@
 // The options of open(). A tab checks them before it has loaded the code that opens a database.
-import type { OptionNames } from "../errors/options.js";
+import { checkChoice, checkOptions, type OptionNames } from "../errors/options.js";
 import type { Instance } from "../database/instance.js";
 import type { Dial } from "../database/links.js";
 import type { RecoverOptions } from "../database/recovery.js";
@@ -56,3 +56,14 @@ export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
   onProgress: 1,
   onCleared: 1,
 };
+
+export const checkRecover = (recover: OpenOptions["recover"]): void =>
+  checkChoice("recover", recover, ["refuse", "salvage", "evict", "empty"]);
+
+/** Throws for a mistake in the options of `open()` or `openSync()`. */
+export function checkOpenOptions(caller: string, options: OpenOptions): void {
+  checkOptions(caller, options, OPEN_OPTIONS);
+  checkRecover(options.recover);
+  if (options.storage && typeof options.storage.open !== "function")
+    throw new TypeError('storage must come from an adapter, such as files("data") from "cachelet/storage/files"');
+}

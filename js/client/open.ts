@@ -1,9 +1,8 @@
 // Opens a database on a compiled engine. Each platform's entry point adds its own way to load the engine.
-import { checkOptions } from "../errors/options.js";
 import { openStoreSync } from "../database/recovery.js";
 import { whenImported } from "../timing/stalls.js";
 import { Cachelet } from "./client.js";
-import { OPEN_OPTIONS, type OpenOptions } from "./open-options.js";
+import { checkOpenOptions, type OpenOptions } from "./open-options.js";
 import { openUnchecked, prepare } from "./open-unchecked.js";
 
 export type { OpenOptions };
@@ -12,7 +11,7 @@ const importReplica = () => whenImported("the replication client", import("./rep
 
 /** Opens a database synchronously. Its store, if it has one, must be synchronous. */
 export function openWith(module: WebAssembly.Module, options: OpenOptions = {}): Cachelet {
-  checkOptions("openSync", options, OPEN_OPTIONS);
+  checkOpenOptions("openSync", options);
   let instance = prepare(module, options);
   const restart = () => (instance.close(), (instance = prepare(module, options)));
   try {
@@ -26,7 +25,7 @@ export function openWith(module: WebAssembly.Module, options: OpenOptions = {}):
 
 /** Opens a database, and loads the data in its store. */
 export async function openStored(module: WebAssembly.Module, options: OpenOptions): Promise<Cachelet> {
-  checkOptions("open", options, OPEN_OPTIONS);
+  checkOpenOptions("open", options);
   const open = () => openUnchecked(module, options, importReplica);
   return options.storage?.enqueue?.(open) ?? open();
 }

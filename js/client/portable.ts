@@ -7,12 +7,12 @@ import { blockingMethods, chain, commands, install, type AsyncMulti, type AsyncP
 import { isRepeatable } from "./core/traits.js";
 import { word } from "./names.js";
 import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
-import { warnOnce } from "../errors/options.js";
+import { checkOptions } from "../errors/options.js";
 import { type Commands, type HscanOptions, type ScanOptions, type SscanOptions, type Waiting, type ZscanOptions } from "../generated/commands.js";
 import type { Connection, Instance } from "../database/instance.js";
 import { encodeCommand, type Reply } from "../resp/codec.js";
 import { promisedScan, promisedScanPairs, scoreOf } from "./scan.js";
-import { isUnknown, type PromisedScript, type ScriptOptions } from "./script.js";
+import { isUnknown, keyCountOf, type PromisedScript, type ScriptOptions } from "./script.js";
 import { CommandTracer } from "./command-tracer.js";
 import { HOOK, type TraceHook } from "./trace.js";
 import { SESSIONS } from "./tracking-access.js";
@@ -279,11 +279,12 @@ export class AsyncClient<B = string> {
   }
 
   /** Makes a function of a script in Lua. Its text is sent until its SHA-1 is known, and where the server has forgotten it. */
-  script<const K extends number = 0>(source: string, { keys }: ScriptOptions<K> = {}): PromisedScript<K> {
+  script<const K extends number = 0>(source: string, options: ScriptOptions<K> = {}): PromisedScript<K> {
+    const keys = keyCountOf(options);
     let sha: Reply | undefined = this.#executor.sendsSource ? null : undefined;
     const run = (...args: Arg[]): Promise<Reply> => {
-      const send = () => this.call("EVAL", source, keys ?? 0, ...args);
-      if (sha) return this.call("EVALSHA", sha as Arg, keys ?? 0, ...args).catch((error) => (isUnknown(error) ? send() : Promise.reject(error)));
+      const send = () => this.call("EVAL", source, keys, ...args);
+      if (sha) return this.call("EVALSHA", sha as Arg, keys, ...args).catch((error) => (isUnknown(error) ? send() : Promise.reject(error)));
       if (sha === undefined) {
         sha = null;
         // Where that fails the text says the same.
@@ -349,8 +350,10 @@ export class AsyncClient<B = string> {
   async transaction<R>(
     keys: Many,
     work: (client: AsyncClient<B>, multi: AsyncMulti<B>) => Filled<R>,
-    { tries = 32 }: { tries?: number } = {},
+    options: { tries?: number } = {},
   ): Promise<R | null> {
+    checkOptions("transaction", options, { tries: 1 });
+    const { tries = 32 } = options;
     const client = new AsyncClient<B>(this.#executor.borrow ? await this.#executor.borrow() : this.#executor.client(), this.#isBinary).trace(this.#tracer?.hook);
     try {
       if (client.#executor.database !== this.#executor.database) await client.select(this.#executor.database);
@@ -359,7 +362,7 @@ export class AsyncClient<B = string> {
         const multi = client.multi();
         const filled = await work(client, multi);
         if (filled === undefined && multi.length > 0) {
-          warnOnce("transaction() ran no commands, because its callback queued some and returned nothing. Return multi to run them, or null to discard them");
+          throw new TypeError("transaction() ran no commands, because its callback queued some and returned nothing. Return multi to run them, or null to discard them");
         }
         if (!filled) return null;
         const replies = await filled.exec();

@@ -1,12 +1,19 @@
 // The types of `script()`, which turns a Lua script into a function. It sends the SHA-1 digest, and the source only if
 // the server lacks the script.
 import type { Arg } from "../engine/types.js";
+import { checkOptions } from "../errors/options.js";
 import type { Reply } from "../resp/codec.js";
 
 /** Options of `script()`. */
 export interface ScriptOptions<K extends number = number> {
   /** How many leading arguments are keys, passed in `KEYS`. The rest are passed in `ARGV`. Default: 0. */
   keys?: K;
+}
+
+/** Checks the options of `script()`, and returns the number of keys. */
+export function keyCountOf(options: ScriptOptions): number {
+  checkOptions("script", options, { keys: 1 });
+  return options.keys ?? 0;
 }
 
 /** The arguments of a script: `K` keys, followed by any others. */

@@ -108,7 +108,7 @@ export class Door {
   private isToBegin = false;
 
   constructor(module: WebAssembly.Module, options: EngineOptions = {}) {
-    const memoryLimit = Number(toBytes("memoryLimit", options.memoryLimit ?? 0));
+    const memoryLimit = toBytes("memoryLimit", options.memoryLimit ?? 0);
     if (memoryLimit >= 1 && memoryLimit < MIN_MEMORY_LIMIT) throw new RangeError(`memoryLimit must be at least 1 MB, got ${memoryLimit} bytes`);
     const glue = createGlue();
     this.clock = new Clock(options.now);

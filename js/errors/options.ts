@@ -1,5 +1,4 @@
-// Checks of the options that public functions take. Mistakes are warnings rather than errors, because applications
-// written for earlier releases pass such options and must keep running.
+// Checks of the options that public functions take. A mistake throws an error that names the remedy.
 
 /** A number of bytes, or a string with one of Redis' units: `"16mb"`. `k` is 1000 and `kb` is 1024, up to `g` and `gb`. */
 export type Size = number | string;
@@ -9,40 +8,54 @@ export type OptionNames<T> = Record<keyof T, 1>;
 
 const warned = new Set<string>();
 
-/** Prints a warning, unless the same one was printed before. */
+/** Reports a failure that has no caller to throw to, unless the same warning was printed before. */
 export function warnOnce(message: string): void {
   if (!warned.has(message)) console.warn(`cachelet: ${message}`);
   warned.add(message);
 }
 
 /**
- * Warns once about each option that is not in `known`, and about a string in place of the options. Values are never
- * printed, because they may be secrets.
+ * Throws a TypeError unless `options` is undefined, or an object with only the names in `known`. Values are never
+ * shown, because they may be secrets.
  *
  * @example
  * checkOptions<RemoteOptions>("connect", options, { cacheSize: 1, cacheBytes: 1, dial: 1 });
  */
 export function checkOptions<T>(caller: string, options: T | undefined, known: NoInfer<OptionNames<T>>): void {
-  if (typeof options === "string") {
-    warnOnce(`${caller}() ignores a string in place of options${"storage" in known ? ". Use { storage }" : ""}`);
-    return;
+  if (options === undefined) return;
+  // A promise or a URL has no names of its own, and would pass for empty options.
+  if (typeof options !== "object" || options === null || Symbol.toStringTag in options) {
+    const example = "storage" in known ? "storage" : Object.keys(known)[0];
+    throw new TypeError(`the options of ${caller}() must be an object, such as { ${example} }`);
   }
-  const hint = "config" in known ? ". Put CONFIG parameters in { config }" : "";
-  for (const name of Object.keys(options ?? {})) {
-    if (!(name in known)) warnOnce(`${caller}() ignores the unknown option "${name}"${hint}`);
+  for (const name of Object.keys(options)) {
+    if (Object.hasOwn(known, name)) continue;
+    const hint = "config" in known ? "Put Redis parameters in { config }. " : "";
+    throw new TypeError(`${caller}() has no option "${name}". ${hint}Its options are ${Object.keys(known).join(", ")}`);
   }
 }
 
 /**
- * Converts the size option `name` to bytes. An invalid string gives a warning and NaN, which the caller may reject.
+ * Throws a RangeError unless the option `name` is undefined or one of `choices`.
+ *
+ * @example
+ * checkChoice("durability", options.durability, ["strict", "relaxed"]);
+ */
+export function checkChoice<T extends string>(name: string, value: T | undefined, choices: readonly T[]): void {
+  if (value === undefined || choices.includes(value)) return;
+  throw new RangeError(`invalid ${name} "${value}". Use one of: ${choices.join(", ")}`);
+}
+
+/**
+ * Converts the size option `name` to bytes. Throws a RangeError if it is invalid.
  *
  * @example
  * toBytes("cacheBytes", options.cacheBytes ?? "64mb"); // 67108864
  */
 export function toBytes(name: string, size: Size): number {
-  if (typeof size !== "string") return size;
-  const [, count, prefix, binary] = /^(.+?|)([kmg]?)(b?)$/s.exec(size.toLowerCase())!;
-  const bytes = Math.floor(Number(count) * (binary ? 1024 : 1000) ** " kmg".indexOf(prefix!));
-  if (!(bytes >= 0)) warnOnce(`invalid ${name} "${size}". Use a size such as "16mb"`);
+  const [, count, prefix = "", binary] = /^(\S+?) ?([kmg]?)(b?)$/.exec(String(size).trim().toLowerCase()) ?? [];
+  const unit = (binary ? 1024 : 1000) ** " kmg".indexOf(prefix);
+  const bytes = typeof size === "number" ? size : Math.floor(Number(count) * unit);
+  if (!(bytes >= 0)) throw new RangeError(`invalid ${name} "${size}". Use a number of bytes, or a size such as "16mb"`);
   return bytes;
 }

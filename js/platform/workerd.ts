@@ -1,8 +1,8 @@
 // Cloudflare Workers: compiling is forbidden there, so the module is imported and comes compiled.
-import { checkOptions, toBytes } from "../errors/options.js";
+import { toBytes } from "../errors/options.js";
 import module from "../wasm/cachelet.wasm";
 import { setDial } from "../database/links.js";
-import { OPEN_OPTIONS } from "../client/open-options.js";
+import { checkOpenOptions } from "../client/open-options.js";
 import { openStored, openWith } from "../client/open.js";
 import type { Cachelet, OpenOptions } from "../index.js";
 import { dial } from "../remote/dial-workerd.js";
@@ -24,11 +24,8 @@ const MEMORY_LIMIT = 96 << 20;
  * twice `maxmemory`, so that is half of its limit.
  */
 function bounded(caller: string, options: OpenOptions): OpenOptions {
-  // Spreading a string would turn each of its characters into an option.
-  if (typeof options === "string") {
-    checkOptions<OpenOptions>(caller, options, OPEN_OPTIONS);
-    options = {};
-  }
+  // The copy below would hide options that are not an object.
+  checkOpenOptions(caller, options);
   const memoryLimit = toBytes("memoryLimit", options.memoryLimit ?? MEMORY_LIMIT);
   return { ...options, memoryLimit, config: { maxmemory: Math.floor(memoryLimit / 2), ...options.config } };
 }

@@ -1,7 +1,6 @@
-// Checks the options of sessions. Unlike elsewhere, an unknown option is an error: a misspelled timeout would keep a
-// user signed in for longer than intended.
+// Checks the options of sessions.
 import { type Duration, milliseconds } from "../errors/duration.js";
-import type { OptionNames } from "../errors/options.js";
+import { checkOptions } from "../errors/options.js";
 import type { SessionsOptions, SignInOptions, Timeouts } from "./types.js";
 
 const DEFAULT_WARNING_MS = 60_000;
@@ -9,14 +8,6 @@ const DEFAULT_WARNING_MS = 60_000;
 export interface Lifetime {
   readonly idleMs: number;
   readonly absoluteMs: number;
-}
-
-function checkNames<T>(caller: string, options: T, known: NoInfer<OptionNames<T>>): void {
-  if (typeof options !== "object" || options === null)
-    throw new TypeError(`the options of ${caller}() must be an object`);
-  const unknown = Object.keys(options).find((name) => !Object.hasOwn(known, name));
-  if (unknown !== undefined)
-    throw new TypeError(`${caller}() has no option "${unknown}". Its options are ${Object.keys(known).join(", ")}`);
 }
 
 function timeout(given: Duration, name: string): number {
@@ -50,7 +41,7 @@ export function checkSessionsOptions(options: SessionsOptions): void {
     activityEvents: 1,
     cache: 1,
   } as const;
-  checkNames("openSessions", options, known);
+  checkOptions("openSessions", options, known);
   lifetimeOf(options);
   const { onWarning, activityEvents = [] } = options;
   if (onWarning !== undefined && typeof onWarning !== "function") throw new TypeError("onWarning must be a function");
@@ -61,5 +52,5 @@ export function checkSessionsOptions(options: SessionsOptions): void {
 export function checkSignIn(user: string, options: SignInOptions<unknown>): void {
   if (typeof user !== "string" || user === "")
     throw new TypeError("signIn() needs the user's ID as a non-empty string");
-  checkNames("signIn", options, { data: 1, idleTimeout: 1, absoluteTimeout: 1 });
+  checkOptions("signIn", options, { data: 1, idleTimeout: 1, absoluteTimeout: 1 });
 }

@@ -17,7 +17,7 @@
 //
 // Where there are no Web Locks (pages that did not come over HTTPS), nobody can tell whether the last owner is there still:
 // opening always takes over, and the former owner's next write fails.
-import { checkOptions } from "../errors/options.js";
+import { checkChoice, checkOptions } from "../errors/options.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Limits, Operation, Storage, Store } from "./adapter.js";
 import { checkIfDeleted, type DeletionOptions, enqueue, heldHere, SAVE_POINTS } from "./internal/browser.js";
@@ -57,6 +57,7 @@ export interface IndexedDBOptions extends DeletionOptions {
 /** Objects in the IndexedDB database `cachelet:NAME` of this page's origin. */
 export function indexedDB(name: string, options: IndexedDBOptions = {}): Storage {
   checkOptions("indexedDB", options, { durability: 1, ifDeleted: 1 });
+  checkChoice("durability", options.durability, ["strict", "relaxed"]);
   const description = `IndexedDB "${name}"`;
   const settings = { name: `cachelet:${name}`, description, durability: options.durability ?? "strict", restores: checkIfDeleted(options) === "restore" };
   return {

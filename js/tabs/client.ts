@@ -1,7 +1,7 @@
 // Assembles the client of a shared database.
 import { type CacheLimitOptions, cacheLimits } from "../client/core/cache-limits.js";
 import { checkOptions } from "../errors/options.js";
-import { OPEN_OPTIONS } from "../client/open-options.js";
+import { checkRecover, OPEN_OPTIONS } from "../client/open-options.js";
 import { AsyncClient as Client } from "../client/portable.js";
 import { StorageError } from "../errors/index.js";
 import type { AsyncClient, OpenOptions, Storage } from "../index.js";
@@ -59,6 +59,7 @@ export async function openClient(
   const { takeOver: _, ...known } = OPEN_OPTIONS;
   const caller = isLazy ? "openSharedLazy" : "openShared";
   checkOptions(caller, options, { ...known, cacheSize: 1, cacheBytes: 1, earlyReads: 1 });
+  checkRecover(options?.recover);
   refuseServerRendering(options?.storage);
   if (typeof options?.storage?.open !== "function")
     throw new TypeError(`${caller}() needs the storage option, such as { storage: indexedDB("app") }`);

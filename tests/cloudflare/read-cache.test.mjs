@@ -215,9 +215,11 @@ test("maxBytes evicts the least recently used replies, and skips one that cannot
 
 test("invalid options are refused", async (t) => {
   const object = await mockObject(t);
-  for (const readCache of [true, null, {}, { maxStale: 0 }, { maxStale: "0s" }, { maxStale: Infinity }])
+  for (const readCache of [true, null])
+    assert.throws(() => object.client({ readCache }), /must be an object, such as { maxStale }/);
+  for (const readCache of [{}, { maxStale: 0 }, { maxStale: "0s" }, { maxStale: Infinity }])
     assert.throws(() => object.client({ readCache }), /readCache.maxStale must be a positive number/);
-  assert.throws(() => object.client({ readCache: { maxStale: 1, maxBytes: -1 } }), /readCache.maxBytes/);
+  assert.throws(() => object.client({ readCache: { maxStale: 1, maxBytes: -1 } }), /invalid maxBytes/);
   assert.doesNotThrow(() => object.client({ commandTimeout: "5s", readCache: { maxStale: "1s" } }));
 });
 

@@ -33,6 +33,8 @@ const ENTRY_POINTS = {
   cacheHandler,
   directiveHandler,
   importRdb: (db, extra) => importRdb(db, [...exportRdb(db)], extra),
+  script: (db, extra) => db.script("return 1", extra),
+  transaction: (db, extra) => db.asyncClient().transaction("key", async () => null, extra),
   denoKV: (_, extra) => denoKV(undefined, extra),
   durableObject: (_, extra) => durableObject({}, extra),
   indexedDB: (_, extra) => indexedDB("app", extra),
@@ -40,17 +42,11 @@ const ENTRY_POINTS = {
 };
 
 for (const [name, call] of Object.entries(ENTRY_POINTS)) {
-  test(`${name}() warns once about an unknown option`, async (t) => {
-    const { mock } = t.mock.method(console, "warn", () => {});
+  test(`${name}() refuses an unknown option`, async (t) => {
     const db = closeAfter(t, await open());
     await call(db, {});
-    assert.equal(mock.callCount(), 0);
-    await call(db, { typo: 1 });
-    await call(db, { typo: 2 });
-    assert.deepEqual(
-      mock.calls.map(({ arguments: [message] }) => message.split(". ")[0]),
-      [`cachelet: ${name}() ignores the unknown option "typo"`],
-    );
+    const message = new RegExp(`^${name}\\(\\) has no option "typo"`);
+    await assert.rejects(async () => call(db, { typo: 1 }), { name: "TypeError", message });
   });
 }
 
@@ -73,31 +69,25 @@ test("maxBytes of the Hono middleware may be a string", async (t) => {
   assert.deepEqual([await get(1024), await get(1024), await get(1025), await get(1025)], [1, 1, 2, 3]);
 });
 
-test("a Durable Object accepts memoryLimit as a string, and warns about an invalid recover", async (t) => {
+test("a Durable Object accepts memoryLimit as a string, and cluster() refuses an unknown option", async (t) => {
   const source = `
     import { CacheletObject, cluster } from "cachelet/durable-object";
-    const warnings = [];
-    console.warn = (message) => warnings.push(message);
     export class Cache extends CacheletObject {
       memoryLimit = "16mb";
-      recover = "slavage";
-      warnings() { return warnings; }
     }
     export default {
       async fetch(request, env) {
-        const stub = env.CACHE.getByName("one");
-        const config = await stub.call("CONFIG", "GET", "maxmemory");
-        cluster(env.CACHE, { shards: 1, region: "weur" });
-        return Response.json({ config, warnings: [...new Set([...(await stub.warnings()), ...warnings])] });
+        const config = await env.CACHE.getByName("one").call("CONFIG", "GET", "maxmemory");
+        try {
+          cluster(env.CACHE, { shards: 1, region: "weur" });
+        } catch ({ message }) {
+          return Response.json({ config, message });
+        }
       },
     };`;
   const worker = startWorker(await bundleWorker(source), { durableObjects: { CACHE: "Cache" } });
   t.after(() => worker.dispose());
-  assert.deepEqual(await (await worker.dispatchFetch("http://worker/")).json(), {
-    config: { maxmemory: String(8 << 20) },
-    warnings: [
-      'cachelet: invalid recover "slavage". Use "refuse" or "salvage"',
-      'cachelet: cluster() ignores the unknown option "region"',
-    ],
-  });
+  const { config, message } = await (await worker.dispatchFetch("http://worker/")).json();
+  assert.deepEqual(config, { maxmemory: String(8 << 20) });
+  assert.match(message, /^cluster\(\) has no option "region"/);
 });

@@ -1,4 +1,4 @@
-// Mistaken calls fail or warn at once, and all entry points share their conventions. tests/contract covers each client.
+// Mistaken calls fail at once, and all entry points share their conventions. tests/contract covers each client.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as cachelet from "cachelet";
@@ -22,40 +22,57 @@ async function listenForTest(t, db) {
   return listener.port;
 }
 
-function warningsOf(t) {
-  const { mock } = t.mock.method(console, "warn", () => {});
-  return () => mock.calls.map(({ arguments: [message] }) => message);
-}
-
-test("a number in place of a script's keys is still a key, and warns once", async (t) => {
-  const warnings = warningsOf(t);
+test("a number in place of a script's keys is their count, and a wrong count throws", async (t) => {
   const db = await openForTest(t);
-  const script = "return KEYS[1]";
+  const script = "return { KEYS, ARGV }";
   const sha = db.scriptLoad(script);
   db.functionLoad(`#!lua name=lib
-    redis.register_function{ function_name = "first", callback = function(keys) return keys[1] end, flags = { "no-writes" } }`);
-  const methods = { eval: script, evalRo: script, evalsha: sha, evalshaRo: sha, fcall: "first", fcallRo: "first" };
+    redis.register_function{ function_name = "both", callback = function(...) return { ... } end, flags = { "no-writes" } }`);
+  const methods = { eval: script, evalRo: script, evalsha: sha, evalshaRo: sha, fcall: "both", fcallRo: "both" };
   for (const [method, first] of Object.entries(methods)) {
-    const before = warnings().length;
-    assert.deepEqual([db[method](first, [1]), db[method](first, "1")], ["1", "1"]);
-    assert.equal(warnings().length, before);
-    assert.equal(db[method](first, 1, "lock", "token"), "1");
-    assert.equal(await db.asyncClient()[method](first, 2, "lock"), "2");
-    assert.equal(warnings().length, before + 1);
-    assert.ok(warnings().at(-1).includes(`${method}(…, ["key"], "arg")`));
+    const expected = [["lock"], ["token"]];
+    for (const args of [
+      [1, "lock", "token"],
+      [1n, ["lock"], ["token"]],
+      [["lock"], "token"],
+      ["lock", "token"],
+    ]) {
+      assert.deepEqual(db[method](first, ...args), expected);
+      assert.deepEqual(await db.asyncClient()[method](first, ...args), expected);
+      assert.deepEqual(
+        db
+          .multi()
+          [method](first, ...args)
+          .exec(),
+        [expected],
+      );
+    }
+    assert.deepEqual(db[method](first, 0), [[], []]);
+    assert.deepEqual(db[method](first, [1], 2), [["1"], ["2"]]);
+    const error = { name: "TypeError", message: /expects an array of keys, or their number from 0 to 1, got/ };
+    for (const count of [2, -1, 0.5, NaN, "1"]) {
+      assert.throws(() => db[method](first, count, "lock"), error);
+      await assert.rejects(db.asyncClient()[method](first, count, "lock"), error);
+    }
   }
-  db.hexpire("hash", 10, 1);
-  assert.equal(warnings().length, 6);
+  db.hset("hash", 1, "value");
+  assert.deepEqual(db.hexpire("hash", 10, 1), [1]);
 });
 
-test("transaction() warns if its callback queues commands and returns nothing", async (t) => {
-  const warnings = warningsOf(t);
+test("a cluster routes a script by the keys that follow their count", async (t) => {
+  const client = await openCluster({ workers: 2 });
+  t.after(() => client.close());
+  await client.mset({ a: "1", b: "2" });
+  for (const key of ["a", "b"]) assert.equal(await client.eval("return redis.call('DEL', KEYS[1])", 1, key, "x"), 1);
+});
+
+test("transaction() rejects if its callback queues commands and returns nothing", async (t) => {
   const client = (await openForTest(t)).asyncClient();
   assert.equal(await client.transaction("n", async () => {}), null);
   assert.equal(await client.transaction("n", async (_, multi) => (multi.incr("n"), null)), null);
-  assert.deepEqual(warnings(), []);
-  assert.equal(await client.transaction("n", async (_, multi) => void multi.incr("n")), null);
-  assert.match(warnings().join(), /Return multi/);
+  const forgetful = client.transaction("n", async (_, multi) => void multi.incr("n"));
+  await assert.rejects(forgetful, { name: "TypeError", message: /Return multi/ });
+  assert.equal(await client.get("n"), null);
 });
 
 test("the synchronous client refuses a second channel in place of the listener", async (t) => {

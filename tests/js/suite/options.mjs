@@ -1,60 +1,38 @@
-// Unknown options cause a warning, and sizes may be strings. Each message is printed once per process, so every test uses
-// option names of its own.
+// A mistake in the options throws an error, and sizes may be strings.
 import { createCache } from "cachelet/cache";
 import { restHandler } from "cachelet/http";
 
-/** Runs `work` and returns the warnings that it printed. */
-async function warningsOf(work) {
-  const { warn } = console;
-  const warnings = [];
-  console.warn = (message) => warnings.push(message);
-  try {
-    await work();
-  } finally {
-    console.warn = warn;
-  }
-  return warnings;
-}
-
 export default (test) => {
-  test("an unknown option is ignored, with one warning that names it", async (t) => {
-    const warnings = await warningsOf(async () => {
-      for (let i = 0; i < 2; i++)
-        t.equal((await t.open({ maxclients: 7 })).configGet("maxclients").maxclients, "10000");
-      t.cachelet.openSync({ requirepass: "secret" }).close();
-    });
-    t.equal(warnings, [
-      'cachelet: open() ignores the unknown option "maxclients". Put CONFIG parameters in { config }',
-      'cachelet: openSync() ignores the unknown option "requirepass". Put CONFIG parameters in { config }',
-    ]);
+  test("an unknown option is an error that names it, but not its value", async (t) => {
+    const message = /^open(Sync)?\(\) has no option "requirepass"\. Put Redis parameters in { config }(?!.*secret)/;
+    await t.rejects(t.open({ requirepass: "secret" }), { name: "TypeError", message });
+    t.throws(() => t.cachelet.openSync({ requirepass: "secret" }), { name: "TypeError", message });
+    t.throws(() => t.cachelet.openSync({ toString: 1 }), { message: /has no option "toString"/ });
   });
 
-  test("a string in place of the options opens a database in memory, with one warning", async (t) => {
-    const warnings = await warningsOf(async () => {
-      t.equal((await t.open("data")).ping(), "PONG");
-      t.cachelet.openSync("data").close();
-    });
-    t.equal(warnings, [
-      "cachelet: open() ignores a string in place of options. Use { storage }",
-      "cachelet: openSync() ignores a string in place of options. Use { storage }",
-    ]);
+  test("anything but an object in place of the options is an error", async (t) => {
+    const expected = { name: "TypeError", message: /must be an object, such as { storage }/ };
+    for (const options of ["data", 6379, new URL("file:///data"), Promise.resolve({})]) {
+      await t.rejects(t.open(options), expected);
+      t.throws(() => t.cachelet.openSync(options), expected);
+    }
+  });
+
+  test("an invalid storage or recover is an error", async (t) => {
+    await t.rejects(t.open({ storage: "data" }), { name: "TypeError", message: /such as files\("data"\)/ });
+    await t.rejects(t.open({ recover: "slavage" }), { name: "RangeError", message: /refuse, salvage/ });
   });
 
   test("memoryLimit may be a string", async (t) => {
-    const warnings = await warningsOf(async () => {
-      const db = await t.open({ memoryLimit: "16mb", config: { maxmemory: 0 } });
-      t.throws(() => db.setrange("large", 20 << 20, "x"), { code: "OOM" });
-      t.equal(db.setrange("small", 1 << 20, "x"), (1 << 20) + 1);
-    });
-    t.equal(warnings, []);
+    const db = await t.open({ memoryLimit: "16mb", config: { maxmemory: 0 } });
+    t.throws(() => db.setrange("large", 20 << 20, "x"), { code: "OOM" });
+    t.equal(db.setrange("small", 1 << 20, "x"), (1 << 20) + 1);
   });
 
-  test("an invalid memoryLimit sets no limit, with a warning", async (t) => {
-    const warnings = await warningsOf(async () => {
-      const db = await t.open({ memoryLimit: "16 megs", config: { maxmemory: 0 } });
-      t.equal(db.setrange("large", 20 << 20, "x"), (20 << 20) + 1);
-    });
-    t.equal(warnings, ['cachelet: invalid memoryLimit "16 megs". Use a size such as "16mb"']);
+  test("an invalid memoryLimit is an error", async (t) => {
+    const expected = { name: "RangeError", message: /^invalid memoryLimit .* such as "16mb"$/ };
+    for (const memoryLimit of ["16 megs", "16MiB", "", " ", "mb", "-1mb", -1, NaN, true, {}])
+      await t.rejects(t.open({ memoryLimit, config: { maxmemory: 0 } }), expected);
   });
 
   test("sizes have the units of redis.conf", async (t) => {
@@ -70,17 +48,15 @@ export default (test) => {
     }
   });
 
-  test("a cache warns about unknown options of single calls", async (t) => {
+  test("a cache refuses unknown options of single calls", async (t) => {
     const cache = createCache(await t.open(), { prefix: "app:", ttl: "1m" });
-    const warnings = await warningsOf(async () => {
-      t.equal(await cache.wrap("a", () => 1, { grace: "1m" }), 1);
-      await cache.set("b", 2, { ex: 60 });
-      await cache.set("c", 3, "1m");
-      await cache.set("d", 4, { ttl: "1m", tags: ["tag"] });
-    });
-    t.equal(warnings, [
-      'cachelet: wrap() ignores the unknown option "grace"',
-      'cachelet: set() ignores the unknown option "ex"',
-    ]);
+    await t.rejects(
+      cache.wrap("a", () => 1, { grace: "1m" }),
+      { message: /^wrap\(\) has no option "grace"/ },
+    );
+    await t.rejects(cache.set("b", 2, { ex: 60 }), { message: /^set\(\) has no option "ex"/ });
+    await cache.set("c", 3, "1m");
+    await cache.set("d", 4, { ttl: "1m", tags: ["tag"] });
+    t.equal(await Promise.all([..."abcd"].map((key) => cache.get(key))), [undefined, undefined, 3, 4]);
   });
 };
