@@ -43,9 +43,10 @@ const MAX_BLOCKING_MS = 50;
  * The default configuration: Redis' save points, and a log if the store supports one. In an eventually consistent
  * store, a snapshot fails whenever the request that began it ends, so that must not block writes.
  */
-const defaults = ({ logs, eventual, savePoints }: Store) => ({
+const defaults = ({ logs, eventual, savePoints, appendfsync }: Store) => ({
   save: savePoints ?? "3600 1 300 100 60 10000",
   ...(logs ? { appendonly: "yes" } : {}),
+  ...(appendfsync ? { appendfsync } : {}),
   ...(eventual ? { "stop-writes-on-bgsave-error": "no" } : {}),
 });
 

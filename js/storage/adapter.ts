@@ -112,6 +112,8 @@ export interface Store {
   /** @internal The application's innermost asynchronous transaction, while one is open. */
   readonly openTransaction?: OpenTransaction | undefined;
 
+  /** @internal The default of `appendfsync`, for a store whose pending writes would not survive the process. */
+  readonly appendfsync?: "always";
   /** The default of the `save` parameter. */
   readonly savePoints?: string;
   /**

@@ -149,6 +149,8 @@ class DenoStore implements Store {
   readonly appends = false;
   readonly logs = true;
   readonly eventual = false;
+  /** Deno exits at once on SIGINT, and a listener of ours would keep the application from handling that signal. */
+  readonly appendfsync = "always";
   readonly #kv: KvLike;
   readonly #prefix: readonly string[];
   readonly #finish: () => void;

@@ -289,8 +289,7 @@ ${detectWaiting}
 const db = await open({ storage: ${source} });
 ${source === "denoKV()" ? 'Deno.addSignalListener("SIGINT", () => db.close().finally(() => Deno.exit()));' : ""}
 const told = [db.get("a"), !waited];
-db.incr("a");
-${source === "denoKV()" ? "" : "await db.durable();"}
+${source === "denoKV()" ? 'db.incr("a");' : 'await db.asyncClient().incr("a");'}
 console.log(...told);
 setInterval(() => {}, 1000);
 `,

@@ -104,7 +104,7 @@ export const databases = (root) => (test) => {
     };
     const run = async ([name, work]) => {
       const path = fileIn(root);
-      const db = await open({ storage: denoKV(path) });
+      const db = await open({ storage: denoKV(path), config: { appendfsync: "everysec" } });
       await t.pause(300);
       await work(db);
       const kv = await Deno.openKv(path);
