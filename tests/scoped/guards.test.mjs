@@ -73,6 +73,20 @@ test("an ID cannot widen a scope", async (t) => {
     await assert.rejects(createToken(SECRET, { user, read: [`cart:${user}`] }), /ambiguous/);
 });
 
+test("an ID with the separator cannot name another user's keys", async (t) => {
+  const user = "ada:orders";
+  for (const entry of [`user:${user}:*`, `user:${user}:cart`])
+    for (const option of ["read", "subscribe"])
+      await assert.rejects(createToken(SECRET, { user, [option]: [entry] }), /ambiguous.*encodeURIComponent/);
+  await assert.rejects(createToken(SECRET, { user: "a}:b", read: ["user:{a}:b}:*"] }), /ambiguous/);
+
+  const read = [`user:${encodeURIComponent(user)}:*`, `user:{${user}}:*`, { prefix: `chosen:${user}:` }];
+  const db = await connect((await start(t)).url, { token: await createToken(SECRET, { user, read }) });
+  t.after(() => db.close());
+  assert.equal(await db.exists("user:ada%3Aorders:1", "user:{ada:orders}:1", "chosen:ada:orders:1"), 0);
+  await assert.rejects(db.get("user:ada:orders:1"), { code: "NOPERM" });
+});
+
 test("createToken() checks its arguments, and a short secret still serves everything else", async (t) => {
   for (const [options, message] of [
     [{ user: undefined }, /user must/],

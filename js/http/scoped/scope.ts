@@ -15,12 +15,22 @@ export type Grant = readonly [name: string, isPrefix: 0 | 1];
 /** The slot of a scope whose names do not share one. */
 export const NO_SLOT = -1;
 
+/** Whether an entry could name another user's keys, as `user:ada:orders:*` does if its ID is `ada:orders`. */
+const overlapsOtherUsers = (entry: string, user: string): boolean =>
+  [":", "/", "}"].some((separator) => user.includes(separator) && entry.includes(user + separator));
+
 function grantOf(option: string, entry: ScopeEntry, user: string | undefined): Grant {
   if (typeof entry !== "string") {
     const { exact, prefix } = Object(entry) as { exact?: unknown; prefix?: unknown };
     if (typeof exact === "string" && prefix === undefined) return [exact, 0];
     if (typeof prefix === "string" && exact === undefined) return [prefix, 1];
     throw new TypeError(`each entry of ${option} must be a string, { exact: string } or { prefix: string }`);
+  }
+  if (user !== undefined && overlapsOtherUsers(entry, user)) {
+    throw new TypeError(
+      `${JSON.stringify(entry)} in ${option} is ambiguous, because the user's ID contains the separator that follows it. ` +
+        "Encode IDs in names with encodeURIComponent(), or use { exact } or { prefix }",
+    );
   }
   if (!entry.endsWith("*")) return [entry, 0];
   // In `cart:${id}`, a final `*` may be part of the ID.

@@ -62,7 +62,7 @@ export function userOf(user: unknown): string {
  * least 32 characters.
  *
  * @example
- * const token = await createToken(env.CACHELET_TOKEN, { user: id, read: [`user:${id}:*`, "flags"], expiresIn: "15m" });
+ * const token = await createToken(env.CACHELET_TOKEN, { user, read: [`user:${encodeURIComponent(user)}:*`] });
  */
 export async function createToken(secret: string, options: TokenOptions): Promise<string> {
   checkOptions("createToken", options, { user: 1, read: 1, subscribe: 1, expiresIn: 1 });
