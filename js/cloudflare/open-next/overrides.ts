@@ -25,7 +25,7 @@ const OPTIONS: OptionNames<OpenNextCacheOptions> = {
  *
  * @example
  * // open-next.config.ts
- * export default defineCloudflareConfig({ ...openNextCache({ readCache: { maxStale: "1s" } }), queue: memoryQueue });
+ * export default defineCloudflareConfig({ ...openNextCache(), queue: memoryQueue });
  */
 export function openNextCache(options: OpenNextCacheOptions = {}): OpenNextCache {
   checkOptions("openNextCache", options, OPTIONS);

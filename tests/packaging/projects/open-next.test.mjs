@@ -42,14 +42,13 @@ export default () => <Suspense><Data /></Suspense>;`;
 const documented = parseExamples(readFileSync("docs/open-next.md", "utf8")).projects["open-next"].files;
 
 /** The documented configuration, with a timeout for busy machines. One isolate has `fallbackToBuild`. */
-const CONFIG = documented["open-next.config.ts"].replace(
-  "openNextCache({",
-  '$& timeout: "1m", fallbackToBuild: process.env.ISOLATE === "fallback",',
-);
-const INTERCEPTING_CONFIG = CONFIG.replace(/readCache: \{.*?\}/, "").replace(
-  "queue }",
-  "queue, enableCacheInterception: true }",
-);
+const configWith = (options) =>
+  documented["open-next.config.ts"].replace(
+    "openNextCache()",
+    `openNextCache({ timeout: "1m", fallbackToBuild: process.env.ISOLATE === "fallback", ${options} })`,
+  );
+const READ_CACHE_CONFIG = configWith('readCache: { maxStale: "1s" }');
+const INTERCEPTING_CONFIG = configWith("").replace("queue }", "queue, enableCacheInterception: true }");
 
 const FILES = {
   // With this file, Next checks the types of open-next.config.ts.
@@ -127,7 +126,7 @@ const DEPLOYS = [
     files: {
       // With `cacheComponents`, renders hang in workerd, also without any cache.
       "next.config.mjs": nextConfig({ useCache: true }),
-      "open-next.config.ts": CONFIG,
+      "open-next.config.ts": READ_CACHE_CONFIG,
       "app/directive/page.js": dynamicPage(
         `async function read() { "use cache"; cacheTag("directive"); return load("directive"); }`,
       ),
