@@ -421,3 +421,11 @@ test("an unresponsive server fails only the requests that use the session", asyn
   assert.match(text, /^TimeoutError: cannot destroy the session/);
   assert.deepEqual(Object.keys(headers), ["content-type", "x-trace"]);
 });
+
+test("the cookie and the key follow the options", async () => {
+  const options = { ttl: "1h", cookie: "sid", path: "/app", domain: "localhost", sameSite: "Strict", secure: false };
+  const { headers, cookie } = await siteOn(db, { ...options, prefix: "own:" }).run(undefined, signIn);
+  const attributes = ["Domain=localhost", "HttpOnly", "Max-Age=3600", "Path=/app", "SameSite=Strict"];
+  assert.deepEqual(headers["set-cookie"].split("; ").sort(), [...attributes, cookie]);
+  assert.deepEqual(db.keys("own:*"), [cookie.replace("sid=", "own:")]);
+});
