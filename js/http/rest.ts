@@ -1,5 +1,5 @@
 // The Upstash REST API for one database: a `fetch(request)` handler for Node, Deno and Workers. router.ts lists the routes.
-import { checkOptions, type Size, warnOnce } from "../errors/options.js";
+import { checkOptions, type Size } from "../errors/options.js";
 import type { Cachelet } from "../client/client.js";
 import type { ReplyError } from "../errors/index.js";
 import { requireInProcess } from "../client/in-process.js";
@@ -7,7 +7,6 @@ import { contextOf, share } from "../database/requests.js";
 import type { Arg } from "../resp/codec.js";
 import type { Access } from "./backend.js";
 import { EngineBackend } from "./engine-backend.js";
-import { isOpen } from "./guard.js";
 import { type Answer, bodyOf, type Call } from "./request.js";
 import { type Revoke, Router } from "./router.js";
 
@@ -32,7 +31,7 @@ export { upgradeWebSocket, type UpgradeOptions } from "./websocket.js";
 export interface RestOptions {
   /** The token that may do everything; a function is asked at every request. `null` asks for none: for tests, or behind other protection. */
   token: string | null | (() => string | null);
-  /** A token that can only read the keys that it names. If no other credential is required, all requests are read-only. */
+  /** A token that can only read the keys that it names. With `token: null`, requests without a token have this access too, unless `asDefaultUser` is set. */
   readOnlyToken?: string;
   /**
    * With `token: null`: a request is the default user's, may do what ACL allows that user, and presents its password as a
@@ -43,8 +42,6 @@ export interface RestOptions {
   maxBody?: Size;
 }
 
-const ALL_READ_ONLY = "readOnlyToken is the only credential, so all REST requests are read-only and need no token. Set token to allow writes";
-
 /** A database, or what opens it at the first request: Workers may not at module scope. */
 export type Source = Cachelet | (() => Cachelet | Promise<Cachelet>);
 
@@ -54,7 +51,6 @@ export type Source = Cachelet | (() => Cachelet | Promise<Cachelet>);
  */
 export function restHandler(source: Source, options: RestOptions): (request: Request, ...context: unknown[]) => Promise<Response> {
   const rest = new Rest(source, options);
-  if (options.token === null && options.readOnlyToken && typeof source !== "function" && isOpen(source)) warnOnce(ALL_READ_ONLY);
   return async (request, ...given) => {
     const context = contextOf(given);
     const url = new URL(request.url);
@@ -79,7 +75,6 @@ export class Rest {
     checkOptions("restHandler", options, { token: 1, readOnlyToken: 1, asDefaultUser: 1, maxBody: 1 });
     if (options.token === undefined) throw new TypeError("the token option is required. Pass token: null to disable authentication");
     if (options.token === "" || options.readOnlyToken === "") throw new TypeError("token and readOnlyToken must not be empty");
-    if (options.token === null && options.readOnlyToken && !options.asDefaultUser) warnOnce(ALL_READ_ONLY);
     const checked = (db: Cachelet) => requireInProcess("restHandler", db);
     if (typeof source !== "function") checked(source);
     this.#backend = new EngineBackend(typeof source === "function" ? share(async () => checked(await source())) : () => source);

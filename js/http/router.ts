@@ -57,7 +57,7 @@ export class Router {
     let needsToken = false;
     let answer: Answer;
     try {
-      needsToken = this.#token() !== null || (await this.#needsPassword(call));
+      needsToken = this.#token() !== null || (await this.#needsOtherCredential(call));
       if (needsToken && isPreflight(call)) return preflight(call);
       answer = await this.#route(call, needsToken);
     } catch (error) {
@@ -133,14 +133,21 @@ export class Router {
     return typeof token === "function" ? token() : token;
   }
 
+  async #needsOtherCredential(call: Call): Promise<boolean> {
+    const { asDefaultUser, readOnlyToken } = this.#options;
+    // A default user without a password must not make the read-only token optional.
+    return (asDefaultUser === true && readOnlyToken !== undefined) || this.#needsPassword(call);
+  }
+
   async #needsPassword(call: Call): Promise<boolean> {
     return this.#options.asDefaultUser === true && (await this.#backend.requiresPassword?.(call.context)) !== false;
   }
 
   /** A read-only token would restrict nothing if a request could gain write access by omitting it. */
   #anonymousAccess(): Access {
-    const reads = this.#options.readOnlyToken !== undefined;
-    return this.#options.asDefaultUser ? { reads, password: "" } : { reads };
+    return this.#options.asDefaultUser
+      ? { reads: false, password: "" }
+      : { reads: this.#options.readOnlyToken !== undefined };
   }
 
   #accessByToken(call: Call, query: Query): Access | undefined {
@@ -155,7 +162,9 @@ export class Router {
   /** Where no token is configured, the default user's password takes its place. */
   async #accessByPassword(call: Call, query: Query): Promise<Access | undefined> {
     const password = tokenOf(call, query);
-    if (password === undefined || this.#token() !== null || !this.#options.asDefaultUser) return undefined;
+    if (password === undefined || this.#token() !== null) return undefined;
+    // A user without a password accepts any.
+    if (!(await this.#needsPassword(call))) return undefined;
     return (await this.#backend.acceptsPassword?.(password, call.context)) ? { reads: false, password } : undefined;
   }
 }

@@ -4,7 +4,7 @@ import { checkOptions } from "../errors/options.js";
 import type { Cachelet } from "../client/client.js";
 import type { Connection, Transport } from "../database/instance.js";
 import { APART, APART_SHORT, border, isApart, type RequestContext, watchFor } from "../database/requests.js";
-import { isForeign, isSecret } from "./guard.js";
+import { isForeign, isOpen, isSecret } from "./guard.js";
 import { NO_STORE } from "./request.js";
 import { makeReadOnly, reportBuffered } from "./session-control.js";
 import { type BufferingSocket, socketSender } from "./socket-sender.js";
@@ -14,10 +14,10 @@ import { requireInProcess } from "../client/in-process.js";
 /** Who may open a WebSocket. */
 export interface UpgradeOptions {
   /**
-   * The token that the request must carry (`Authorization: Bearer …`, or `_token` in the query), for databases without
-   * `requirepass`. With a password every client authenticates by AUTH or HELLO, as over TCP.
+   * The token that the request must carry (`Authorization: Bearer …`, or `_token` in the query). It is required unless the database
+   * has a password, which clients send with AUTH or HELLO, as over TCP. `null` admits everyone: for tests, or behind other protection.
    */
-  token?: string;
+  token?: string | null;
   /** Takes browsers' connections from pages of any origin. By default only pages of the same host may connect. */
   anyOrigin?: boolean;
   /** Limits the connection to reading the keys that it names, like the read-only REST token. */
@@ -34,7 +34,7 @@ export interface UpgradeRules extends UpgradeOptions {
 /** Why an upgrade is refused, as a status; 0 when it is not. */
 export function refusedUpgrade(header: (name: string) => string | null, url: URL, options: UpgradeOptions): number {
   if (!options.anyOrigin && isForeign(header, url.host)) return 403;
-  if (options.token !== undefined) {
+  if (typeof options.token === "string") {
     const presented = url.searchParams.get("_token") || (header("authorization")?.replace(/^bearer\s+/i, "").trim() ?? "");
     if (!isSecret(presented, options.token)) return 401;
   }
@@ -58,6 +58,9 @@ interface DenoUpgrade {
 export function upgradeWebSocket(request: Request, db: Cachelet, options: UpgradeOptions = {}): Response {
   requireInProcess("upgradeWebSocket", db);
   checkOptions("upgradeWebSocket", options, { token: 1, anyOrigin: 1, readOnly: 1, context: 1 });
+  const { token } = options;
+  const isValid = token === undefined ? !isOpen(db) : token === null || (typeof token === "string" && token !== "");
+  if (!isValid) throw new TypeError("upgradeWebSocket() requires a token, and this one is missing or empty. Pass token: null to disable authentication");
   return upgradeTracked(request, db, options, new Set());
 }
 

@@ -1,11 +1,11 @@
 // A database as a server: RESP over TCP on one port; REST, WebSockets and the console page on another. For Node and
 // Deno; Workers take what they need from cachelet/http.
-import { checkOptions, type OptionNames, warnOnce } from "../errors/options.js";
+import { checkOptions, type OptionNames } from "../errors/options.js";
 import type { Cachelet } from "../client/client.js";
 import { isLoopback, isOpen, UnsafeAddressError } from "../http/guard.js";
 import { Rest } from "../http/rest.js";
 import { ScopedHub } from "../http/scoped/hub.js";
-import { hideHostClient } from "../http/session-control.js";
+import { hideHostClient, makeReadOnly } from "../http/session-control.js";
 import { requireToken, type Subprotocol } from "../http/subprotocol.js";
 import { reportingOnce, watchEngine } from "./lost.js";
 import { ServerRevocations } from "./revocations.js";
@@ -50,7 +50,7 @@ export interface ServeOptions {
    * its token, where that user has one, and may do what that user may.
    */
   httpToken?: string;
-  /** A REST token that can only read the keys that it names. Without `httpToken` or a password, the whole HTTP port is read-only. */
+  /** A REST token that can only read the keys that it names. Without `httpToken` or a password, the whole HTTP port requires it, and is read-only. */
   httpReadOnlyToken?: string;
   /** The file that stores revocations of scoped tokens. Without it, a restart revokes every token that names a user. */
   revocationsFile?: string;
@@ -58,8 +58,6 @@ export interface ServeOptions {
   console?: boolean;
   /** Called once if the engine crashes, which closes all connections. Without it, a crash in a client's command is an uncaught error. */
   onLost?: (error: unknown) => void;
-  /** Receives warnings about the options. By default they go to `console.warn`. */
-  onWarning?: (message: string) => void;
 }
 
 const SERVE_OPTIONS: OptionNames<ServeOptions> = {
@@ -78,7 +76,6 @@ const SERVE_OPTIONS: OptionNames<ServeOptions> = {
   revocationsFile: 1,
   console: 1,
   onLost: 1,
-  onWarning: 1,
 };
 
 /** A running server. */
@@ -101,12 +98,13 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
   }
   const hosts = addresses(options.bind ?? "127.0.0.1");
   const lost = reportingOnce(options.onLost ?? throwLater);
-  const isGuarded = () => Boolean(options.httpToken) || !isOpen(db);
-  const isHttpReadOnly = () => Boolean(options.httpReadOnlyToken) && !isGuarded();
+  const isGuarded = () => Boolean(options.httpToken || options.httpReadOnlyToken) || !isOpen(db);
   const port = numberOf(options.port ?? 6380);
   const httpPort = numberOf(options.httpPort ?? 8787);
   const { tlsPort, tls, clusterPort, backlog, unixSocket: path, unixSocketMode: mode } = options;
   if (tlsPort !== undefined && !tls) throw new TypeError("tlsPort requires the tls option, with a certificate and a private key");
+  if (isOpen(db)) refuseUnset(options, "requirepass");
+  if (httpPort !== false && !isGuarded()) for (const name of ["httpToken", "httpReadOnlyToken"] as const) refuseUnset(options, name);
   const far = hosts.find(({ host }) => !isLoopback(host))?.host;
   if (far !== undefined) {
     // Both are asked for by name: who opens a port to the world should know by what it is kept.
@@ -132,13 +130,20 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
     pages: options.console === false ? undefined : new URL("../../", import.meta.url),
     upgrade: (offered = []) => {
       if (offered.includes(scoped.name)) return { anyOrigin: true, subprotocol: scoped };
-      const { httpToken } = options;
-      if (httpToken && offered.includes(TOKEN_PROTOCOL)) {
-        const connect: Subprotocol["connect"] = (transport, peer) => requireToken(httpToken, transport, () => db.instance.connect(transport, { ...peer, trusted: true }));
+      // The read-only token opens WebSockets only where it is the only credential.
+      const token = options.httpToken || (isOpen(db) ? options.httpReadOnlyToken : undefined);
+      const readOnly = Boolean(token) && !options.httpToken;
+      if (token && offered.includes(TOKEN_PROTOCOL)) {
+        const connect: Subprotocol["connect"] = (transport, peer) =>
+          requireToken(token, transport, () => {
+            const connection = db.instance.connect(transport, { ...peer, trusted: true });
+            if (readOnly) makeReadOnly(db.instance, connection.id!);
+            return connection;
+          });
         return { anyOrigin: true, subprotocol: { name: TOKEN_PROTOCOL, connect } };
       }
       // What a password or token protects, pages from elsewhere may reach: they do not have it.
-      return { anyOrigin: isGuarded(), readOnly: isHttpReadOnly(), ...(options.httpToken && isOpen(db) ? { token: options.httpToken } : {}) };
+      return { anyOrigin: isGuarded(), readOnly, ...(token && isOpen(db) ? { token } : {}) };
     },
     // Without a token a page could give its own name this machine's address, and so pass for one of ours.
     isAllowedHost: (host) => isGuarded() || isLoopback(host.replace(/:\d*$/, "")),
@@ -163,10 +168,14 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
   // A replica announces this port, and FAILOVER and Sentinel connect to it.
   const plain = port !== false && resp.find((listener) => listener.port > 0);
   if (plain) db.instance.door.setHostParameter("port", String(plain.port));
-  if (http.length > 0 && isHttpReadOnly()) {
-    (options.onWarning ?? warnOnce)("the HTTP port refuses writes and needs no token, because only a read-only token is set. Set an HTTP token or a password to allow writes");
-  }
   return { resp, http, close };
+}
+
+/** An option such as `httpToken: process.env.TOKEN` must not leave the port open when the variable is missing. */
+function refuseUnset(options: ServeOptions, name: "requirepass" | "httpToken" | "httpReadOnlyToken"): void {
+  if (name in options && (options[name] === undefined || options[name] === "")) {
+    throw new TypeError(`the ${name} option of serve() is undefined or empty. Set it to a secret, or omit it to serve without one`);
+  }
 }
 
 async function listenHttp(db: Cachelet, site: HttpSite, host: string, port: number, lost: (error: unknown) => void): Promise<Listener> {

@@ -55,7 +55,7 @@ export default {
     const [, what] = url.pathname.split("/");
     db ??= openSync();
     arrivals[url.pathname] = (arrivals[url.pathname] ?? 0) + 1;
-    if (what === "socket") return upgradeWebSocket(request, db, { anyOrigin: true, ...(url.searchParams.has("told") ? { context: ctx } : {}) });
+    if (what === "socket") return upgradeWebSocket(request, db, { token: null, anyOrigin: true, ...(url.searchParams.has("told") ? { context: ctx } : {}) });
     if (!(what in answers)) return (handle ??= restHandler(() => db, { token: "t" }))(request, ...(url.searchParams.has("told") ? [ctx] : []));
     try {
       return Response.json((await answers[what](url, env, ctx)) ?? null);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { connect } from "cachelet/remote";
 import { bundleWorker, startWorker } from "../support/workerd.mjs";
 import { folder } from "../clients/_redis.mjs";
 import { freePort, Raw, startServer } from "../clients/_server.mjs";
@@ -39,23 +40,28 @@ async function assertReadOnly(send) {
 }
 
 for (const [runtime, runner] of Object.entries({ Node: [process.execPath], Deno: [deno, "run", "-A"] })) {
-  test(`${runtime}: with only a read-only token, the HTTP port refuses writes and says so`, async (t) => {
+  test(`${runtime}: with only a read-only token, the HTTP port requires it and refuses writes`, async (t) => {
     const aclFile = join(folder(), "users.acl");
     writeFileSync(aclFile, "user default on nopass ~* &* +@all\n");
     const server = await startServer({ runner, args: ["--http-read-only-token", "read", "--aclfile", aclFile] });
     t.after(() => server.stop());
-    assert.match(server.output(), /WARNING: the HTTP port refuses writes/);
-    const [tcp, send] = [await Raw.open(server.port), await socketTo(t, server.httpPort)];
+    const [tcp, send] = [await Raw.open(server.port), await socketTo(t, server.httpPort, "/?_token=read")];
     t.after(() => tcp.close());
     assert.equal(await tcp.call("SET", "key", "value"), "OK");
     assert.equal(await tcp.call("ACL", "SETUSER", "default", "+@all"), "OK");
     assert.equal(await tcp.call("ACL", "LOAD"), "OK");
     await assertReadOnly(send);
-    for (const token of [undefined, "read"]) {
-      assert.equal(await rest(server.url, token, "GET", "key"), "value");
-      assert.equal(await rest(server.url, token, "DEL", "key"), "NOPERM");
-      assert.equal(await rest(server.url, token, ...LIST_KEYS), "ACL failure");
-    }
+    for (const token of [undefined, "other"]) assert.equal(await rest(server.url, token, "GET", "key"), "WRONGPASS");
+    assert.equal((await Peer.open(server.httpPort)).status, 401);
+    assert.equal(await rest(server.url, "read", "GET", "key"), "value");
+    assert.equal(await rest(server.url, "read", "DEL", "key"), "NOPERM");
+    assert.equal(await rest(server.url, "read", ...LIST_KEYS), "ACL failure");
+    const url = `ws://127.0.0.1:${server.httpPort}/`;
+    await assert.rejects(connect(url, { token: "other" }), /WRONGPASS/);
+    const client = await connect(url, { token: "read" });
+    assert.equal(await client.get("key"), "value");
+    await assert.rejects(client.del("key"), /NOPERM/);
+    await client.close();
     await tcp.call("CONFIG", "SET", "requirepass", "password");
     assert.equal(await rest(server.url, "password", "DEL", "key"), 1);
     assert.equal(await rest(server.url, "read", ...LIST_KEYS), "ACL failure");
@@ -66,9 +72,8 @@ for (const [runtime, runner] of Object.entries({ Node: [process.execPath], Deno:
 test("every worker thread enforces the token", async (t) => {
   const server = await startServer({ workers: 2, args: ["--dir", folder(), "--http-read-only-token", "read"] });
   t.after(() => server.stop());
-  assert.match(server.output(), /WARNING: the HTTP port refuses writes/);
   for (const port of [server.httpPort, server.httpPort + 1]) {
-    assert.equal(await rest(`http://127.0.0.1:${port}`, undefined, "FLUSHALL"), "NOPERM");
+    assert.equal(await rest(`http://127.0.0.1:${port}`, undefined, "FLUSHALL"), "WRONGPASS");
     assert.equal(await rest(`http://127.0.0.1:${port}`, "read", ...LIST_KEYS), "ACL failure");
   }
 });

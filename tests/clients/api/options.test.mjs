@@ -24,7 +24,7 @@ const ENTRY_POINTS = {
   listen: async (db, extra) => (await listen(db, { port: 0, ...extra })).close(),
   openCluster: async (_, extra) => (await openCluster({ workers: 1, ...extra })).close(),
   restHandler: (db, extra) => restHandler(db, { token: null, ...extra }),
-  upgradeWebSocket: (db, extra) => upgradeWebSocket(new Request("https://cache.test"), db, extra),
+  upgradeWebSocket: (db, extra) => upgradeWebSocket(new Request("https://cache.test"), db, { token: null, ...extra }),
   createCache,
   keyvStore,
   unstorageDriver,

@@ -139,7 +139,7 @@ export default (test) => {
     t.ok((await readUntil(named, ",set")).endsWith("data: message,__keyspace@0__:known,set\n\n"));
   });
 
-  test("without another credential, a request cannot write by omitting the token", async (t) => {
+  test("with a null token, a request cannot write by omitting the token", async (t) => {
     for (const headers of [{}, { authorization: "Bearer read" }, { authorization: "Bearer other" }]) {
       const { call } = await setUp(t, { token: () => null }, headers);
       t.equal(
@@ -149,13 +149,12 @@ export default (test) => {
     }
   });
 
-  test("an anonymous read-only request also follows the default user's rules", async (t) => {
-    const { db, call } = await setUp(t, { token: null, asDefaultUser: true }, {});
-    db.call("ACL", "SETUSER", "default", "resetkeys", "~public:*");
-    t.equal(
-      [await call("GET", "public:1"), await call("GET", "session:1")],
-      [null, "NOPERM No permissions to access a key"],
-    );
-    t.ok(isRefused(await call("SET", "public:1", "x")));
+  test("a default user without a password does not make the token optional", async (t) => {
+    for (const headers of [{}, { authorization: "Bearer other" }]) {
+      const { call } = await setUp(t, { token: null, asDefaultUser: true }, headers);
+      t.equal(await call("GET", "session:1"), "WRONGPASS invalid or missing auth token");
+    }
+    const { call } = await setUp(t, { token: null, asDefaultUser: true });
+    t.equal([await call("GET", "session:1"), isRefused(await call("FLUSHALL"))], ["alice", true]);
   });
 };
