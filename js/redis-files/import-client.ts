@@ -10,6 +10,7 @@ import type { ImportOptions, ImportReport, Source } from "./index.js";
 import type { Item } from "./items.js";
 import { CLOCK_MARGIN_MS } from "./large-key.js";
 import { ImportError, type PartialImport } from "./log.js";
+import { checkComplete } from "./losses.js";
 import { countMissing, mayEvict, Sender } from "./send.js";
 import { StagedFile } from "./staged-file.js";
 
@@ -67,7 +68,7 @@ class ClientImport {
   readonly #session: ClientSession;
   readonly #file: StagedFile;
   readonly #sender: Sender;
-  readonly #onProgress: ImportOptions["onProgress"];
+  readonly #options: ImportOptions;
   readonly #deadlines = new Deadlines();
   readonly #hasPattern: boolean;
 
@@ -77,7 +78,7 @@ class ClientImport {
     const keepsExisting = this.#hasPattern && !replace;
     this.#session = session;
     this.#file = new StagedFile(db, options);
-    this.#onProgress = options.onProgress;
+    this.#options = options;
     this.#sender = new Sender(session, { replace, keepsExisting, splitsKeys, onReplies: () => this.#checkReplies() });
   }
 
@@ -89,6 +90,7 @@ class ClientImport {
   async run(parts: readonly Source[]): Promise<ImportReport> {
     const file = this.#file;
     for await (const _ of file.stages(parts, () => this.#reportProgress())) {
+      checkComplete(file.report, this.#options);
       // A target that lacks one of the databases fails here, before it gets any of these keys.
       for (const index of (await countKeys(file)).keys()) await this.#session.run(index, []);
       await this.#sender.sendKeys(this.#stagedKeys(), file);
@@ -114,7 +116,7 @@ class ClientImport {
   }
 
   #reportProgress(): void {
-    this.#onProgress?.({ bytes: this.#file.bytes, keys: this.#sender.keys });
+    this.#options.onProgress?.({ bytes: this.#file.bytes, keys: this.#sender.keys });
   }
 
   async #checkNotEvicted(): Promise<void> {

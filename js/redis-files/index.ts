@@ -15,6 +15,7 @@ import { exportClient, type ExportOptions } from "./export-client.js";
 import { HEADER_BYTES, isPlainRdb } from "./header.js";
 import { saveLibraries } from "./libraries.js";
 import { ImportError, LogReader } from "./log.js";
+import { checkComplete } from "./losses.js";
 import { checkMatched, type Pattern } from "./match.js";
 
 export { ImportError } from "./log.js";
@@ -38,8 +39,8 @@ export interface ImportOptions {
    */
   match?: string | Uint8Array;
   /**
-   * Skips the types and AOF commands that Cachelet does not have, instead of failing. {@link ImportReport.skipped} and
-   * {@link ImportReport.skippedCommands} count them.
+   * Skips the types, AOF commands and module data that Cachelet does not have, instead of failing. {@link ImportReport.skipped},
+   * {@link ImportReport.skippedCommands} and {@link ImportReport.modules} report them.
    */
   skipUnsupported?: boolean;
   /** Called repeatedly during the import, and last with the totals. */
@@ -87,7 +88,7 @@ export interface ImportReport {
   modules: string[];
   /** Commands of the append log that were run. */
   commands: number;
-  /** Where the append log was cut because it ended within a command or a transaction, and how many bytes that cost. */
+  /** @internal Where the append log was cut because it ended within a command or a transaction, and how many bytes that cost. */
   cut?: { at: number; bytes: number };
 }
 
@@ -134,7 +135,9 @@ export class Import {
   readonly #evictions: number;
   #expectsCommands = false;
   #restoreMaxmemory: (() => void) | undefined;
-  readonly #restoreLibraries: () => void;
+  readonly #restoreLibraries: () => ReplyError | undefined;
+  /** The error that {@link explain} has passed on. */
+  #failure: unknown;
   readonly #onProgress: ImportOptions["onProgress"];
   readonly #match: Pattern | undefined;
   /** Whether the engine skips the keys that do not match. */
@@ -155,7 +158,7 @@ export class Import {
     this.#replaces = replace;
     this.#evictions = countEvictions(instance.door);
     this.#session = instance.door.open(true);
-    this.#restoreLibraries = match === undefined ? saveLibraries((args) => this.call(args)) : () => {};
+    this.#restoreLibraries = match === undefined ? saveLibraries((args) => this.call(args)) : () => undefined;
     reading.add(instance);
   }
 
@@ -188,6 +191,7 @@ export class Import {
 
   /** Adds to an error which keys stay in the database. */
   explain(error: unknown): unknown {
+    this.#failure = error;
     if (this.#isFresh || !(error instanceof ImportError)) return error;
     const keys = (error.imported.keys = this.#countKeys());
     if (keys > 0) error.message += `. ${keys} keys were imported before the failure`;
@@ -380,7 +384,8 @@ export class Import {
   undo(): void {
     this.restart();
     if (this.#isFresh) this.instance.door.callRaw(this.#session, ["FLUSHALL", "ASYNC"]);
-    this.#restoreLibraries();
+    const refusal = this.#restoreLibraries();
+    if (refusal && this.#failure instanceof Error) this.#failure.message += `. The previous function libraries could not be restored: ${refusal.message}`;
   }
 
   /** Hands the database back; empty, where it was and the import failed. */
@@ -410,11 +415,17 @@ export function importRdb(db: Cachelet, source: Source, options: ImportOptions =
 }
 
 /** As {@link importRdb}, for an append log in several files: the base and what was appended since, in order. */
-export async function importParts(db: Cachelet, parts: readonly Source[], options: ImportOptions = {}): Promise<ImportReport> {
+export function importParts(db: Cachelet, parts: readonly Source[], options: ImportOptions = {}): Promise<ImportReport> {
+  return importChecked(db, parts, options, checkComplete);
+}
+
+/** @internal As {@link importParts}. `check` fails the import by throwing. */
+export async function importChecked(db: Cachelet, parts: readonly Source[], options: ImportOptions, check?: typeof checkComplete): Promise<ImportReport> {
   const work = new Import(db.instance, options);
   let isDone = false;
   try {
     await work.readParts(parts);
+    check?.(work.report, options);
     isDone = true;
   } catch (error) {
     throw work.explain(error);
@@ -435,6 +446,7 @@ export function importRdbSync(db: Cachelet, source: Uint8Array | Iterable<Uint8A
     for (const bytes of isBytes(source) ? [source] : source) work.feed(bytes);
     work.endPart(true);
     work.finish();
+    checkComplete(work.report, options);
     isDone = true;
   } catch (error) {
     throw work.explain(error);

@@ -219,7 +219,7 @@ describe("import", () => {
 
     const to = ["-p", server.port, "--replace"];
     const log = "*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$1\r\n1\r\n";
-    assert.match(good("import", file("torn.aof", `${log}*3\r\n$3\r\nSE`), ...to), /torn.aof ends with an incomplete command .* ignored 10 bytes from byte 27/);
+    refused(/torn.aof ends with an incomplete command .* ignored 10 bytes from byte 27/, "import", file("torn.aof", `${log}*3\r\n$3\r\nSE`), ...to);
     assert.equal(await server.link.call("DBSIZE"), 2);
     file("c.manifest", "file one.aof seq 1 type b\nfile two.aof seq 1 type i\n");
     file("one.aof", `${log}*3\r\n`);

@@ -15,7 +15,7 @@ cachelet export SOURCE_URL FILE         Export a live database, such as a hosted
 
   -h, --host host       Host of the Cachelet or Redis server, or of any cluster node (default: 127.0.0.1)
   -p, --port port       Server port (default: 6380)
-  -u redis://...        Server URL, with optional user and password. A database number in it is ignored
+  -u redis://...        Server URL, with optional user and password, and no database number
   -u wss://...          URL of a Durable Object or a cluster of them. Set CACHELET_TOKEN to its token
   -a, --pass password   Password. The REDISCLI_AUTH environment variable is safer
   --user name           ACL user name, used with -a
@@ -28,14 +28,16 @@ Import: FILE is an RDB file, an append-only file (AOF), an AOF manifest, a Redis
   --match pattern       Import only the keys that match a glob pattern, as in KEYS. The server need not be empty,
                         and its keys stay unless --replace is given. Put a backslash before a literal * ? [ ] or \\
   --replace             Allow a non-empty server, and overwrite keys with the same name
-  --skip-unsupported    Skip and count keys and AOF commands that Cachelet does not support, instead of failing
+  --skip-unsupported    Skip and count unsupported keys, AOF commands and module data, instead of failing
 
 Export: FILE can be - for standard output.
   --aof                 Write an AOF with one RESTORE command per key, instead of an RDB file
 
 SOURCE_URL is redis://[user:password@]host[:port][/database], the same with rediss://, or the https:// URL of an
 Upstash REST API. Set CACHELET_SOURCE_TOKEN to its password or token. The connection options above never apply to it.
-The source is only read, and the copy is not a snapshot. Anything that was not copied is named, and the exit status is 1.
+The source is only read, and the copy is not a snapshot.
+
+Anything that was not copied is named, and the exit status is 1, unless you chose to skip it.
 `;
 
 const DEFAULT_WAIT_MS = 60_000;

@@ -4,16 +4,17 @@
 // file, whose commands can change any key, is decoded once and stays in memory.
 import type { Cachelet } from "../../client/client.js";
 import { keyspaceOf, scanPages } from "../../redis-files/dump.js";
-import { ImportError, importParts, type ImportReport, LateCommandsError } from "../../redis-files/index.js";
+import { importChecked, ImportError, type ImportReport, LateCommandsError } from "../../redis-files/index.js";
 import { ask, describeKey, type Item, type Libraries } from "../../redis-files/items.js";
 import { encodedCommands } from "../../redis-files/large-key.js";
 import { UnknownCommandError } from "../../redis-files/log.js";
+import { losesModuleData } from "../../redis-files/losses.js";
 import type { Staging } from "../../redis-files/send.js";
 import { StagedFile, type StagingOptions } from "../../redis-files/staged-file.js";
 import type { ReadOptions } from "../../redis-files/values.js";
 import type { Options } from "./arguments.js";
 import { databasesIn, fromDatabase, isUnsupported, librariesIn, listLibraries, sessionOf } from "./copy.js";
-import type { InputFile } from "./input.js";
+import type { Input, InputFile } from "./input.js";
 import { KeyIndex } from "./key-index.js";
 import { warn, watchBytes } from "./report.js";
 import type { StagingDatabase } from "./staging.js";
@@ -34,7 +35,7 @@ export interface Contents {
 
 /** Passes the files' bytes to `decode`, with progress, and reports its result with the name of the current file. */
 async function read(
-  files: readonly InputFile[],
+  input: Input,
   options: Options,
   decode: (parts: AsyncIterable<Uint8Array>[]) => Promise<ImportReport>,
 ): Promise<void> {
@@ -43,7 +44,7 @@ async function read(
     ({ path } = file);
     yield* watchBytes(file.bytes(), `reading ${path}`, file.size, options);
   }
-  const report = await decode(files.map(bytes)).catch((error: unknown) => {
+  const report = await decode((await input.files()).map(bytes)).catch((error: unknown) => {
     if (!(error instanceof ImportError) || error instanceof LateCommandsError) throw error;
     const kind = error instanceof UnknownCommandError ? "commands" : "keys";
     const advice = isUnsupported(error) ? `. Use --skip-unsupported to skip such ${kind}` : "";
@@ -55,18 +56,22 @@ async function read(
   for (const [type, keys] of Object.entries(skipped)) warn(`skipped ${keys} keys of unsupported type ${type}`);
   for (const [name, count] of Object.entries(skippedCommands))
     warn(`skipped ${count} ${JSON.stringify(name)} commands`);
-  if (modules.length > 0) warn(`skipped auxiliary module data: ${modules.join(", ")}`);
+  const moduleData = `auxiliary module data: ${modules.join(", ")}`;
+  if (losesModuleData(report, options)) input.omit(`${moduleData}. Use --skip-unsupported to accept that`);
+  else if (modules.length > 0) warn(`skipped ${moduleData}`);
   if (cut)
-    warn(`${path} ends with an incomplete command or transaction: ignored ${cut.bytes} bytes from byte ${cut.at}`);
+    input.omit(
+      `${path} ends with an incomplete command or transaction: ignored ${cut.bytes} bytes from byte ${cut.at}`,
+    );
 }
 
 /** Loads the whole files into an empty database. */
-export const loadInto = (db: Cachelet, files: readonly InputFile[], options: Options): Promise<void> =>
-  read(files, options, (parts) => importParts(db, parts, { skipUnsupported: options.skipUnsupported }));
+export const loadInto = (db: Cachelet, input: Input, options: Options): Promise<void> =>
+  read(input, options, (parts) => importChecked(db, parts, { skipUnsupported: options.skipUnsupported }));
 
 /** Throws if the files are corrupt. `staging` is an empty database, which the result goes on to use. */
 export async function verify(
-  files: readonly InputFile[],
+  input: Input,
   staging: StagingDatabase,
   options: Options & StagingOptions,
 ): Promise<Contents> {
@@ -74,14 +79,14 @@ export async function verify(
   const staged = new StagedFile(db, options, endStage);
   const counts = new Map<number, number>();
   try {
-    await read(files, options, (parts) => countStages(staged, parts, counts));
+    await read(input, options, (parts) => countStages(staged, parts, counts));
   } catch (error) {
     if (!(error instanceof LateCommandsError)) throw error;
     staged.end(false);
-    return verify(files, staging, { ...options, hasCommands: true });
+    return verify(input, staging, { ...options, hasCommands: true });
   }
   staged.end(true);
-  return staged.isSplit ? inStages(files[0]!, staging, counts, options) : inMemory(db);
+  return staged.isSplit ? inStages((await input.files())[0]!, staging, counts, options) : inMemory(db);
 }
 
 /** Decodes the file. If it has several stages, this adds their keys to `counts`, by database. */

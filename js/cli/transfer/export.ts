@@ -2,8 +2,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import type { Cachelet } from "../../client/client.js";
 import { keySlot } from "../../client/scatter.js";
-import { ReplyError } from "../../errors/index.js";
-import { addLibraries, infoOf, LIST_LIBRARIES, SeenKeys, totalKeys } from "../../redis-files/dump.js";
+import { infoOf, SeenKeys, totalKeys } from "../../redis-files/dump.js";
 import { type Batches, type Item, type Libraries, TransferError } from "../../redis-files/items.js";
 import { exportRdb } from "../../redis-files/index.js";
 import { toRdb } from "../../redis-files/writer.js";
@@ -14,11 +13,12 @@ import { BUFFERED, fromDatabase, listLibraries, toLog } from "./copy.js";
 import { clusterIn, openForExport, type StoppedCluster, watchUnused } from "./directory.js";
 import { layoutOf } from "./layout.js";
 import { checkDestination, writeOutput } from "./output.js";
-import { checkReplication, warn, watchBytes, watchKeys } from "./report.js";
+import { checkReplication, watchBytes, watchKeys } from "./report.js";
 import { redact } from "./secrets.js";
 import { serverAt } from "./server.js";
 import type { SourceAddress } from "./source/address.js";
-import { isRestricted } from "./source/survey.js";
+import { Omissions } from "./source/omissions.js";
+import { findLibraries, isRestricted, readInfo } from "./source/survey.js";
 import { LiveSource } from "./source/source.js";
 
 interface Written {
@@ -87,23 +87,16 @@ async function exportServer(options: Options): Promise<Written> {
     const masters = await server.masters();
     const total = await totalKeys(masters);
     for (const master of masters) checkReplication(master.name, await infoOf(master, "replication"), total);
-    const libraries = await librariesOf(masters);
-    return await writeKeys(watchKeys(server.keys(), `writing ${options.path}`, total, options), libraries, options);
+    const libraries: Libraries = new Map();
+    const omissions = new Omissions(false);
+    for (const master of masters) await findLibraries(master, await readInfo(master), libraries, omissions);
+    const isIncomplete = omissions.count > 0;
+    const batches = watchKeys(server.keys(), `writing ${options.path}`, total, options);
+    const written = await writeKeys(batches, libraries, options, () => (isIncomplete ? INCOMPLETE_SUFFIX : ""));
+    return { ...written, isIncomplete };
   } finally {
     server.close();
   }
-}
-
-async function librariesOf(masters: readonly Connection[]): Promise<Libraries> {
-  const libraries: Libraries = new Map();
-  for (const master of masters) {
-    const [reply] = await master.run(0, [LIST_LIBRARIES]);
-    if (!(reply instanceof ReplyError)) addLibraries(libraries, reply!);
-    else if (reply.code === "NOPERM") warn(`skipped function libraries: ${reply.message}`);
-    // Servers before 7.0 have no functions.
-    else if (!reply.message.startsWith("ERR unknown command")) throw new TransferError(`FUNCTION: ${reply.message}`);
-  }
-  return libraries;
 }
 
 function noData(directory: string): never {

@@ -31,10 +31,9 @@ export async function runImport(options: Options): Promise<number> {
     input,
     opened: (db) => (opened.push(db), db),
     async read() {
-      const files = await input.files();
-      const staging = await openStagingFor(files);
+      const staging = await openStagingFor(await input.files());
       job.opened(staging.db);
-      return verify(files, staging, options);
+      return verify(input, staging, options);
     },
   };
   try {
@@ -98,7 +97,7 @@ async function importIntoStore({ options, input, opened, read }: Job): Promise<n
   const { storage } = options;
   const db = opened(await openForImport(storage, true));
   checkEmpty(storage, keysIn(db), options);
-  if (keysIn(db) === 0 && options.match === undefined) await loadInto(db, await input.files(), options);
+  if (keysIn(db) === 0 && options.match === undefined) await loadInto(db, input, options);
   else {
     const file = await read();
     for await (const items of keysToWrite(file, file.batches(), options, () => db)) await toDatabase(db, items);

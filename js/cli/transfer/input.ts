@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { TransferError } from "../../redis-files/items.js";
 import { toRdb } from "../../redis-files/writer.js";
 import type { Options } from "./arguments.js";
-import { type DataFile, dataFiles, staleLogWarning } from "./log-files.js";
+import { checkLogIsCurrent, type DataFile, dataFiles } from "./log-files.js";
 import { warn, watchBytes } from "./report.js";
 import { LiveSource } from "./source/source.js";
 import { readAll, Spool } from "./spool.js";
@@ -21,6 +21,7 @@ export class Input {
   readonly #source: LiveSource | undefined;
   readonly #paths: DataFile[];
   readonly #closers: (() => void)[] = [];
+  #hasOmissions = false;
   #files: Promise<InputFile[]> | undefined;
 
   /** Throws if the path has no data. Nothing is read yet. */
@@ -30,13 +31,18 @@ export class Input {
     this.#options = options;
     this.#source = source && new LiveSource(source, options);
     this.#paths = isPath ? dataFiles(path) : [];
-    const warning = isPath && staleLogWarning(path, this.#paths);
-    if (warning) warn(warning);
+    if (isPath) checkLogIsCurrent(path, this.#paths);
   }
 
-  /** Whether the source has data that the files lack. */
+  /** Whether the input has data that is not imported, although the user did not choose to skip it. */
   get isIncomplete(): boolean {
-    return this.#source?.isIncomplete ?? false;
+    return this.#hasOmissions || (this.#source?.isIncomplete ?? false);
+  }
+
+  /** Names data that is not imported, which makes the command fail after it has imported the rest. */
+  omit(subject: string): void {
+    this.#hasOmissions = true;
+    warn(`not imported: ${subject}`);
   }
 
   files(): Promise<InputFile[]> {

@@ -33,18 +33,15 @@ export function dataFiles(path: string): DataFile[] {
   return [file(found)];
 }
 
-/** Returns a warning if `files`, which {@link dataFiles} chose for `path`, are older than the dump.rdb in that directory. */
-export function staleLogWarning(path: string, files: readonly DataFile[]): string | undefined {
+/** Throws if `files`, which {@link dataFiles} chose for `path`, are older than the dump.rdb in that directory. */
+export function checkLogIsCurrent(path: string, files: readonly DataFile[]): void {
   const snapshot = join(path, "dump.rdb");
-  if (!existsSync(snapshot)) return undefined;
+  if (!existsSync(snapshot)) return;
   const modified = (name: string) => statSync(name).mtimeMs;
   const log = files.map((part) => part.path).reduce((newest, other) => (modified(other) >= modified(newest) ? other : newest));
-  if (modified(snapshot) <= modified(log)) return undefined;
+  if (modified(snapshot) <= modified(log)) return;
   const dated = (name: string) => `${name} (${new Date(modified(name)).toISOString()})`;
-  return (
-    `importing the append-only file ${dated(log)}, although ${dated(snapshot)} is newer. That is normal if Redis ran with appendonly yes. ` +
-    `Otherwise the log is stale: import ${snapshot} into an empty target instead`
-  );
+  throw new UsageError(`${dated(snapshot)} is newer than the append-only file ${dated(log)}, which may be stale. Import ${snapshot}, or name the log or its manifest if Redis ran with appendonly yes`);
 }
 
 const file = (path: string): DataFile => ({ path, bytes: () => createReadStream(path, { highWaterMark: 1 << 20 }) as AsyncIterable<Uint8Array> });

@@ -26,8 +26,8 @@ async function run(command: "import" | "export", args: readonly string[]): Promi
       process.stdout.write(HELP);
       return 0;
     }
-    // This is not an error, because scripts pass the URL that their application uses.
-    if (options.db !== 0) warn(`database ${options.db} in the -u URL is ignored: ${DATABASE_RULES[command]}`);
+    if (options.db !== 0)
+      throw new UsageError(`remove the database number ${options.db} from the -u URL: ${DATABASE_RULES[command]}`);
     return await (command === "import" ? runImport : runExport)(options);
   } catch (error) {
     const { code, message, stack } = error as Error & { code?: string };

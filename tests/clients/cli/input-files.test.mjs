@@ -9,7 +9,7 @@ import { gzipSync } from "node:zlib";
 import { RequestSplitter } from "../../../dist/cli/client/requests.js";
 import { utf8 } from "../../../dist/cli/input.js";
 import { tlsOptions } from "../../../dist/cli/serve/tls.js";
-import { dataFiles, staleLogWarning } from "../../../dist/cli/transfer/log-files.js";
+import { dataFiles } from "../../../dist/cli/transfer/log-files.js";
 import { openSync } from "../../../dist/platform/node.js";
 import { importParts, importRdb } from "../../../dist/rdb.js";
 import { encodeCommands } from "../../../dist/resp/codec.js";
@@ -224,7 +224,7 @@ describe("import", () => {
     assert.equal((await importParts(db, [sampleFile(3), []])).keys, 3);
   });
 
-  test("a log that is older than dump.rdb is used, with a warning", async () => {
+  test("a log that is older than dump.rdb must be named", async () => {
     const directory = folder();
     const logs = join(directory, "appendonlydir");
     mkdirSync(logs);
@@ -232,11 +232,32 @@ describe("import", () => {
     const [base, last] = [write(logs, "a.aof", resp("SET a 1")), write(logs, "b.aof", resp("SET b 1"))];
     const snapshot = write(directory, "dump.rdb", sampleFile(3));
     for (const [at, path] of [base, last, snapshot].entries()) utimesSync(path, 1000 + at, 1000 + at);
-    const output = await succeeds("import", directory, "--storage", folder());
-    assert.match(output, /holds 2 keys[^]*b\.aof \(1970.*although .*dump\.rdb \(1970.* is newer/);
-    for (const path of [logs, snapshot]) assert.equal(staleLogWarning(path, dataFiles(path)), undefined);
+    const imported = (path) => succeeds("import", path, "--storage", folder());
+    await fails(/dump\.rdb \(1970.* is newer than .*b\.aof \(1970/, "import", directory, "--storage", folder());
+    assert.match(await imported(logs), /holds 2 keys/);
+    assert.match(await imported(snapshot), /holds 3 keys/);
     utimesSync(last, 2000, 2000);
-    assert.equal(staleLogWarning(directory, dataFiles(directory)), undefined);
+    assert.match(await imported(directory), /holds 2 keys/);
+  });
+
+  test("an import that lacks the end of a log or a module's data fails", async (t) => {
+    const log = Buffer.concat([resp("SET a 1"), Buffer.from("*3\r\n")]);
+    // The key "k" with metadata of the module ABCD. A checksum of zero is not checked.
+    const metadata = "\xf3\x01\x01\x83\x10\x00\0";
+    const rdb = Buffer.from(`REDIS0013${metadata}\0\x01k\x01v\xff${"\0".repeat(8)}`, "latin1");
+    const [logPath, rdbPath] = [write(folder(), "a.aof", log), write(folder(), "a.rdb", rdb)];
+    await fails(/holds 1 keys[^]*not imported: .*incomplete command/, "import", logPath, "--storage", folder());
+    await fails(/holds 1 keys[^]*not imported: .*ABCD.*--skip-unsupported/, "import", rdbPath, "--storage", folder());
+    await succeeds("import", rdbPath, "--storage", folder(), "--skip-unsupported");
+    const db = openSync();
+    t.after(() => db.close());
+    for (const target of [db, db.asyncClient()]) {
+      await assert.rejects(importRdb(target, log), /incomplete command .* truncate it to 27 bytes/);
+      await assert.rejects(importRdb(target, rdb), /ABCD\. Use skipUnsupported/);
+      assert.equal(db.dbsize(), 0);
+      assert.deepEqual((await importRdb(target, rdb, { skipUnsupported: true })).modules, ["ABCD"]);
+      assert.equal(db.del("k"), 1);
+    }
   });
 
   test("an RDB file may end with white space or a transfer's delimiter", async (t) => {

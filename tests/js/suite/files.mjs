@@ -187,7 +187,7 @@ export default (test) => {
       for (const size of [1, 7, 100_000]) {
         const db = await t.open();
         const report = importRdbSync(db, pieces(file, size));
-        t.equal([report.commands, report.functions, report.cut], [10, 1, undefined]);
+        t.equal([report.commands, report.functions], [10, 1]);
         t.equal([db.get("a"), db.get("base"), db.call("FCALL", "f", 0)], ["12", base, "called"]);
         db.call("SELECT", "3");
         t.equal([db.lrange("l", 0, -1), db.smembers("s"), db.dbsize()], [["x", "y"], ["m"], 2]);
@@ -195,32 +195,32 @@ export default (test) => {
     }
   });
 
-  test("a log that ends within a command or a transaction is cut there, and says so", async (t) => {
+  test("a log that ends within a command or a transaction is refused, with the length of its intact part", async (t) => {
     const whole = log("SET a 1", "INCR a");
     const torn = log("SET b 2");
     for (let length = 1; length < torn.length; length++) {
       const db = await t.open();
-      const report = importRdbSync(db, joined([whole, torn.subarray(0, length)]));
-      t.equal(report.cut, { at: whole.length, bytes: length });
-      t.equal([report.commands, db.get("a"), db.dbsize()], [2, "2", 1]);
+      const message = new RegExp(`of ${length} bytes. .*truncate it to ${whole.length} bytes`);
+      await t.rejects((async () => importRdbSync(db, joined([whole, torn.subarray(0, length)])))(), { name: "ImportError", message });
+      t.equal([importRdbSync(db, whole).commands, db.get("a"), db.dbsize()], [2, "2", 1]);
       db.close();
     }
     const db = await t.open();
     const open = log("MULTI", "SET b 2", "SET c 3");
-    const report = await importRdb(db, slowly(joined([whole, open]), 10));
-    t.equal([report.cut, report.commands, db.dbsize()], [{ at: whole.length, bytes: open.length }, 2, 1]);
+    await t.rejects(importRdb(db, slowly(joined([whole, open]), 10)), { name: "ImportError", message: new RegExp(`truncate it to ${whole.length} bytes`) });
+    t.equal(db.dbsize(), 0);
     t.equal(db.multi().set("d", 4).exec(), ["OK"]);
   });
 
-  test("parts of a log follow each other, and only the last may be torn", async (t) => {
+  test("parts of a log follow each other, and none may be torn", async (t) => {
     const base = await t.open();
     base.call("SELECT", "5");
     base.set("n", 1);
     const rdb = joined(exportRdb(base));
     const [first, second] = [log("SELECT 5", "INCR n"), log("SET zero 0", "SELECT 5", "INCR n")];
     const db = await t.open();
-    const report = await importParts(db, [rdb, new Uint8Array(), first, slowly(second, 9), log("SET x y").subarray(0, 9)]);
-    t.equal([report.keys, report.commands, report.cut], [1, 5, { at: 0, bytes: 9 }]);
+    const report = await importParts(db, [rdb, new Uint8Array(), first, slowly(second, 9)]);
+    t.equal([report.keys, report.commands], [1, 5]);
     t.equal(db.get("zero"), "0");
     db.call("SELECT", "5");
     t.equal(db.get("n"), "3");

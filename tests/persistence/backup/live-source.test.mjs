@@ -137,8 +137,10 @@ test("a source that forbids DUMP, INFO and others is read by type", async () => 
   const rules = ["+@all", "-@write", "-@admin", "-dump", "-info", "-ping", "-function", "-cluster"];
   await source.link.call("ACL", "SETUSER", "reader", "on", `>${TOKEN}`, "~*", ...rules);
   const file = newFile();
-  const output = await succeeds("export", urlOf(source, `reader:${TOKEN}@`), file);
-  assert.match(output, /142 keys[^]*skipped function libraries, if there are any: NOPERM/);
+  const url = urlOf(source, `reader:${TOKEN}@`);
+  await fails(/incomplete: 142 keys[^]*not copied: any function libraries .*NOPERM/, "export", url, file);
+  await source.link.call("ACL", "SETUSER", "reader", "+function|list");
+  assert.match(await succeeds("export", url, file), /142 keys/);
   assertSame(file, fullSample);
   const db = openFile(file);
   assert.ok(db.call("XPENDING", "trimmed", "group", "-", "+", 1)[0][2] > 0, "the idle time is kept");
@@ -517,22 +519,32 @@ test("a refused login fails the copy, although the default user is open", async 
   await succeeds("import", urlOf(source, `reader:${TOKEN}@`), "-p", target.port);
 });
 
-test("a database number in -u is ignored with a warning", async () => {
+test("a database number in -u is refused", async () => {
   const [source, target] = await Promise.all([redis(), redis()]);
   await source.link.call("SET", "key", "value");
   const url = `${urlOf(target)}/3`;
-  assert.match(await succeeds("import", urlOf(source), "-u", url), /database 3 in the -u URL is ignored: each key/);
-  assert.equal(await target.link.call("DBSIZE"), 1);
-  assert.match(await succeeds("export", newFile(), "-u", url), /: 1 keys[^]*database 3 .* ignored: all databases/);
-  assert.doesNotMatch(await succeeds("export", newFile(), "-u", `${urlOf(target)}/0`), /ignored/);
+  await fails(/remove the database number 3 from the -u URL: each key/, "import", urlOf(source), "-u", url);
+  assert.equal(await target.link.call("DBSIZE"), 0);
+  await fails(/remove the database number 3 .* all databases/, "export", newFile(), "-u", url);
+  await succeeds("export", newFile(), "-u", `${urlOf(target)}/0`);
 });
 
-test("a source without INFO and SELECT is copied as one database, with a warning", async () => {
+test("an export of a server that hides its function libraries is incomplete", async () => {
+  const source = await redis();
+  await source.link.call("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)");
+  await source.link.call("ACL", "SETUSER", "default", "-function|list");
+  await fails(/\.incomplete: 0 keys[^]*not copied: 1 function libraries/, "export", newFile(), "-p", source.port);
+  await source.link.call("FUNCTION", "FLUSH");
+  await succeeds("export", newFile(), "-p", source.port);
+});
+
+test("a source without INFO and SELECT is incomplete, unless its URL names the database", async () => {
   const source = await redis();
   await source.link.call("SET", "key", "value");
   await source.link.call("COPY", "key", "key", "DB", 2);
   await source.link.call("ACL", "SETUSER", "default", "-info", "-select");
-  assert.match(await succeeds("export", urlOf(source), newFile()), /: 1 keys[^]*only database 0 is copied/);
+  await fails(/: 1 keys[^]*not copied: any other databases .* with \/0/, "export", urlOf(source), newFile());
+  assert.match(await succeeds("export", `${urlOf(source)}/0`, newFile()), /: 1 keys/);
 });
 
 test("only a full TCP target gets the advice to use --storage", async () => {

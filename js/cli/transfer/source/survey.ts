@@ -85,7 +85,11 @@ export async function findDatabases(
     const size = await sizeOf(runner, db);
     if (typeof size === "number") sizes.set(db, size);
     else {
-      if (isUnavailable(size)) warn(`${runner.name} allows neither INFO nor SELECT, so only database 0 is copied`);
+      if (isUnavailable(size))
+        omissions.add(
+          `any other databases of ${runner.name}`,
+          "it allows neither INFO nor SELECT. To copy only database 0, end the source URL with /0",
+        );
       break;
     }
   }
@@ -94,7 +98,7 @@ export async function findDatabases(
 
 /** Adds the function libraries of one master to `libraries`. */
 export async function findLibraries(
-  runner: LimitedRunner,
+  runner: Runner & { name: string },
   info: Info,
   libraries: Libraries,
   omissions: Omissions,
@@ -103,7 +107,9 @@ export async function findLibraries(
   if (!(reply instanceof ReplyError)) return void addLibraries(libraries, reply);
   const count = Number(info.get("number_of_libraries"));
   const predatesFunctions = parseInt(info.get("redis_version") ?? "") < 7;
+  // A service that lacks the command has no libraries, but an ACL can hide them.
+  const hasNone = count === 0 || predatesFunctions || (isUnavailable(reply) && reply.code !== "NOPERM");
   if (count > 0) omissions.add(`${count} function libraries of ${runner.name}`, reply.message);
-  else if (!isUnavailable(reply)) omissions.add(`the function libraries of ${runner.name}`, reply.message);
-  else if (count !== 0 && !predatesFunctions) warn(`skipped function libraries, if there are any: ${reply.message}`);
+  else if (!hasNone || !isUnavailable(reply))
+    omissions.add(`any function libraries of ${runner.name}`, `${reply.message}. Allow FUNCTION LIST`);
 }
