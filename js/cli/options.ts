@@ -29,10 +29,12 @@ export interface HostSettings {
   pidfile: string;
   /** The data directory, relative to {@link dir}. If `--storage` names none, it is empty until `findData` has chosen one. */
   storage: string;
-  /** Whether the options ask for persistence, so that the server must not start without it. */
+  /** Whether the server persists its data, and so must not start without its directory. Only `save ""` turns that off. */
   needsStorage: boolean;
-  /** Whether Redis' default save points apply, because there is a configuration file that says nothing else. */
-  hasDefaultSave: boolean;
+  /** Whether an option asks for persistence, which also turns on the append-only log. */
+  asksForStorage: boolean;
+  /** Whether the data to load has an append-only log. Set by `findData`. */
+  hasLog: boolean;
   /** Why a server that does not need its data directory cannot use it; usually empty. */
   storageError: string;
   /** The RDB file, append-only file or manifest to load at startup; usually empty. */
@@ -96,8 +98,9 @@ export function readOptions(line: readonly string[], door: Door, defaults: Parti
     logfile: "",
     pidfile: "",
     storage: "",
-    needsStorage: false,
-    hasDefaultSave: false,
+    needsStorage: true,
+    asksForStorage: false,
+    hasLog: false,
     storageError: "",
     redisFile: "",
     recover: "refuse",
@@ -137,8 +140,8 @@ export function readOptions(line: readonly string[], door: Door, defaults: Parti
   // What asks for persistence gets it; a Redis user names no folder for that.
   const saves = ({ name, args: words }: Given) => name.startsWith("shutdown-on-") && /\bsave\b/i.test(words.join(" "));
   const isKept = settings.given["save"] || settings.given["appendonly"]?.toLowerCase() === "yes" || engine.some(saves);
-  settings.needsStorage = settings.storage !== "" || !!isKept || /[1-9]/.test(settings.given["maxstorage"] ?? "");
-  settings.hasDefaultSave = from === 1 && !save;
+  settings.asksForStorage = settings.storage !== "" || !!isKept || /[1-9]/.test(settings.given["maxstorage"] ?? "");
+  settings.needsStorage = settings.asksForStorage || !save;
   if (settings.aclFile !== "" && engine.some(({ name }) => name === "user")) {
     throw new UsageError("users cannot be defined in both the configuration and an aclfile. Move them all to one of the two");
   }
@@ -263,6 +266,7 @@ function apply(given: Given, door: Door, settings: HostSettings, engine: Given[]
     throw new UsageError(`${given.where}\n  ${why}`);
   };
   const one = () => (given.args.length === 1 ? given.args[0]! : fail("expected exactly one value"));
+  const token = () => one() || fail("the token is empty. Set it to a secret, or remove this setting");
   const port = () => {
     const text = one();
     return /^\d{1,5}$/.test(text) && Number(text) <= 65535 ? Number(text) : fail("expected a port from 0 to 65535");
@@ -278,11 +282,11 @@ function apply(given: Given, door: Door, settings: HostSettings, engine: Given[]
       settings.wantsHttp = true;
       return;
     case "http-token":
-      settings.httpToken = one();
+      settings.httpToken = token();
       return;
     case "http-read-only-token":
     case "http-read-token":
-      settings.httpReadToken = one();
+      settings.httpReadToken = token();
       return;
     case "bind":
       settings.bind = given.args.flatMap((arg) => arg.split(/\s+/)).filter((arg) => arg !== "");

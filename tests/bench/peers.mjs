@@ -73,10 +73,10 @@ export async function startEcho() {
   return start(process.execPath, ["-e", source], port);
 }
 
-/** `cachelet serve` on a free port. */
+/** `cachelet serve` without persistence on a free port. */
 export async function startCachelet(options = [], dist = join(root, "dist")) {
   const port = await freePort();
-  return start(process.execPath, [resolve(dist, "cli.js"), "serve", "--port", String(port), "--http-port", String(await freePort()), ...options], port);
+  return start(process.execPath, [resolve(dist, "cli.js"), "serve", "--port", String(port), "--http-port", String(await freePort()), "--save", "", ...options], port);
 }
 
 /** Requests a second that redis-benchmark gets with one command, given as words, in which `__rand_int__` stands for a number below `keys`, and `{tag}` in a `cluster` for one of its nodes. */

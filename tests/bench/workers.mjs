@@ -1,8 +1,5 @@
 // `cachelet serve --workers` under redis-benchmark: the CPU time of a GET over TCP with one and two workers, relative
 // to redis-server's. Also measures the time from a worker's crash to the first write that its replica accepts.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { Raw, startServer } from "../clients/_server.mjs";
 import { median, ratio, table } from "./measure.mjs";
 import { haveRedis, processorTimeOf, redisBenchmarkCommand, startRedis } from "./peers.mjs";
@@ -10,10 +7,10 @@ import { sleep } from "../support/wait.mjs";
 
 const ROUNDS = 3;
 
-async function failover(folder) {
+async function failover() {
   const server = await startServer({
     workers: 2,
-    args: ["--cluster-replicas", "1", "--enable-debug-command", "yes", "--dir", mkdtempSync(join(folder, "pair-"))],
+    args: ["--cluster-replicas", "1", "--enable-debug-command", "yes"],
   });
   const [master, replica] = [await Raw.open(server.port), await Raw.open(server.port + 1)];
   const begun = performance.now();
@@ -29,10 +26,9 @@ export async function run() {
     console.log("redis-server and redis-benchmark are not here: skipped");
     return {};
   }
-  const folder = mkdtempSync(join(tmpdir(), "cachelet-workers-"));
   const redis = await startRedis();
-  const one = await startServer({ workers: 1, args: ["--dir", mkdtempSync(join(folder, "one-"))] });
-  const two = await startServer({ workers: 2, args: ["--dir", mkdtempSync(join(folder, "two-"))] });
+  const one = await startServer({ workers: 1 });
+  const two = await startServer({ workers: 2 });
   const time =
     ({ pid }) =>
     () =>
@@ -74,8 +70,7 @@ export async function run() {
   table(rows);
   redis.stop();
   await Promise.all([one.stop(), two.stop()]);
-  results.failover = median([await failover(folder), await failover(folder), await failover(folder)]);
+  results.failover = median([await failover(), await failover(), await failover()]);
   console.log(`from a death to the first accepted write: ${results.failover.toFixed(0)} ms`);
-  rmSync(folder, { recursive: true, force: true });
   return results;
 }

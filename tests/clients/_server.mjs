@@ -17,10 +17,11 @@ export const cli = `${root}dist/cli.js`;
 
 export { freePort };
 
-/** Starts `cachelet serve`; resolves when it has printed its addresses. `before` stands before all options. `runner` is what runs the program: Node by default. `workers` are threads that are a cluster. It works in a temporary directory, so that servers share no data. */
+/** Starts `cachelet serve`; resolves when it has printed its addresses. `before` stands before all options. `runner` is what runs the program: Node by default. `workers` are threads that are a cluster. It works in a temporary directory, so that servers share no data, and saves nothing there unless it gets a configuration file or an option about persistence. */
 export async function startServer({ args: more = [], before = [], runner = [process.execPath], env = {}, workers = 0 } = {}) {
   const [port, httpPort] = [await freePort(workers || 1), await freePort(workers || 1)];
-  const args = workers > 0 ? ["--workers", String(workers), ...more] : more;
+  const persists = before.length > 0 || more.some((arg) => /^--(?:dir|storage|save|appendonly|maxstorage)$/.test(arg));
+  const args = [...(workers > 0 ? ["--workers", String(workers)] : []), ...(persists ? [] : ["--save", ""]), ...more];
   const [command, ...options] = runner;
   const cwd = mkdtempSync(join(tmpdir(), "cachelet-server-"));
   const child = spawn(command.includes("/") ? resolve(command) : command, [...options, cli, "serve", ...before, "--port", String(port), "--http-port", String(httpPort), ...args], {

@@ -51,6 +51,8 @@ describe("cachelet serve", () => {
     refused(["--port"], /expected exactly one value/);
     refused(["--hz", "often"], /hz/);
     refused(["--hz", "1", "2"], /Bad directive or wrong number of arguments/);
+    for (const option of ["--http-token", "--http-read-only-token"]) refused([option, ""], /the token is empty/);
+    refused([file("empty-token.conf", 'http-token ""\n')], /line 1: http-token\n.*the token is empty/);
     refused(["--loadmodule", "any.so"], /not supported by Cachelet/);
     refused(["-p", "seven"], /expected a port from 0 to 65535/);
     refused(["-q", "7000"], /cannot read the configuration file/);
@@ -124,7 +126,7 @@ describe("cachelet serve", () => {
     // Where it is another program's already, that will do.
     await Promise.race([once(other, "listening"), once(other, "error").then(([error]) => assert.equal(error.code, "EADDRINUSE"))]);
     const port = await freePort();
-    const child = spawn(process.execPath, [cli, "serve", "-p", String(port)], { stdio: ["ignore", "pipe", "inherit"] });
+    const child = spawn(process.execPath, [cli, "serve", "-p", String(port)], { cwd: mkdtempSync(join(folder, "http-")), stdio: ["ignore", "pipe", "inherit"] });
     let output = "";
     for await (const part of child.stdout) if ((output += part).includes("8787")) break;
     assert.match(output, /no HTTP: .*127\.0\.0\.1:8787 is already in use/);
@@ -138,7 +140,7 @@ describe("cachelet serve", () => {
 
   test("whoever ends npx ends the server that it started", async () => {
     const pidfile = join(folder, "npx-pid");
-    const npx = spawn("npx", ["--no-install", "cachelet", "serve", "--port", String(await freePort()), "--http-port", "0", "--pidfile", pidfile], { cwd: installed(), stdio: "ignore" });
+    const npx = spawn("npx", ["--no-install", "cachelet", "serve", "--port", String(await freePort()), "--http-port", "0", "--dir", mkdtempSync(join(folder, "npx-")), "--pidfile", pidfile], { cwd: installed(), stdio: "ignore" });
     await until(() => existsSync(pidfile));
     npx.kill();
     await until(() => !existsSync(pidfile));

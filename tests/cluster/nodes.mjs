@@ -23,6 +23,8 @@ export async function node(start, dir = folder(), ...more) {
     await freePort(),
     "--dir",
     dir,
+    "--save",
+    "",
     ...more,
   ];
   const server = await start(...options);

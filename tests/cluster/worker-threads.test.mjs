@@ -157,7 +157,7 @@ for (const [runtime, runner] of [
 }
 
 test("without persistence, a replica replaces a crashed worker and keeps the writes that WAIT acknowledged", async () => {
-  const server = await start(4, "--cluster-replicas", 1, "--dir", folder(), "--enable-debug-command", "yes");
+  const server = await start(4, "--cluster-replicas", 1, "--enable-debug-command", "yes");
   const written = new Map();
   let acknowledged = 0;
   let isOver = false;

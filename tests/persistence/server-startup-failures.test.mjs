@@ -56,13 +56,9 @@ describe("startup", { concurrency: 3 }, () => {
         /cannot convert .*EFBIG.*Nothing was changed/,
       );
 
-      const config = configIn(dir, "hz 20\n");
-      const server = await start(dir, [], { ...config, ...full });
-      assert.match(server.output(), /WARNING: the data is not saved yet.*EFBIG/);
-      assert.equal(await server.ask("DBSIZE"), 10);
-      assert.match(String(await server.ask("SET", "a", "1")), /MISCONF/);
-      await server.stop("SIGKILL");
-      assert.equal(await (await start(dir, [], config)).ask("DBSIZE"), 10);
+      await assert.rejects(start(dir, [], full), /EFBIG.* --dir or --storage, or pass --save ""/);
+      assert.equal(await (await start(dir, ["--save", ""], full)).ask("DBSIZE"), 10);
+      assert.equal(await (await start(dir)).ask("DBSIZE"), 10);
     },
   );
 
@@ -91,9 +87,10 @@ describe("startup", { concurrency: 3 }, () => {
   test("two servers with workers in one directory have different nodes", async () => {
     const dir = folder();
     const first = await start(dir, [], { workers: 1 });
-    const second = await start(dir, [], { workers: 1 });
+    for (const workers of [0, 1]) await assert.rejects(start(dir, [], { workers }), /is open in process.*--save ""/);
+    const second = await start(dir, ["--save", ""], { workers: 1 });
     assert.notEqual(await first.ask("CLUSTER", "MYID"), await second.ask("CLUSTER", "MYID"));
-    assert.match(second.output(), /WARNING: starting without persistence.* is open in process/);
+    assert.match(second.output(), /Not loading any data .* is open in process/);
     assert.match(String(await second.ask("SAVE")), /cannot save/);
     assert.equal(await first.ask("SAVE"), "OK");
   });

@@ -30,6 +30,7 @@ after(() => Promise.all(running.map((server) => server.stop("SIGKILL"))));
 
 const LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
 const KEYS = Array.from({ length: 30 }, (_, at) => `key:${at}`);
+const NO_SAVE = ["--save", ""];
 const DEFAULT_SAVE = "3600 1 300 100 60 10000";
 
 /** Starts a server in `dir`. `ask` follows MOVED, and `each` asks every worker. */
@@ -89,7 +90,7 @@ before(async () => {
 });
 
 describe("startup", { concurrency: 3 }, () => {
-  test("loads the file that Redis loads, and saves it only if it persists data", async () => {
+  test("loads the file that Redis loads, and saves it", async () => {
     for (const appendonly of ["no", "yes"]) {
       const dir = copyOf("dump.rdb", "appendonlydir");
       const redis = await startRedis(dir, "--appendonly", appendonly);
@@ -99,7 +100,7 @@ describe("startup", { concurrency: 3 }, () => {
       await assertContents(server, expected);
       assert.match(server.output(), / # Not loading .*takes precedence/);
       assert.equal(await server.stop(), 0);
-      assert.equal(existsSync(join(dir, "cachelet-data")), appendonly === "yes");
+      assert.ok(existsSync(join(dir, "cachelet-data/manifest")));
     }
   });
 
@@ -134,7 +135,7 @@ describe("startup", { concurrency: 3 }, () => {
       ["--replicaof", "feed", "0", "--maxmemory", "1"],
       ["--cluster-enabled", "yes", "--min-replicas-to-write", "1"],
     ]) {
-      const server = await start(dir, ["--appenddirname", "logs", "--appendfilename", "mine", ...args]);
+      const server = await start(dir, ["--save", "", "--appenddirname", "logs", "--appendfilename", "mine", ...args]);
       assert.equal(await server.ask("DBSIZE"), KEYS.length + 3);
       assert.doesNotMatch(server.output(), /ignored parameters/);
       await server.stop();
@@ -153,9 +154,47 @@ describe("startup", { concurrency: 3 }, () => {
     assert.match(server.output(), / # Ignored the last 10 bytes/);
   });
 
-  test("without storage, it writes nothing until it is asked to, and reloads what it saved", async () => {
+  for (const workers of [0, 2])
+    test(`by default, a clean stop saves writes and deletions, with ${workers} workers`, async () => {
+      const dir = copyOf("dump.rdb");
+      let server = await start(dir, [], { workers });
+      assert.deepEqual(await server.ask("CONFIG", "GET", "save"), ["save", DEFAULT_SAVE]);
+      for (const [at, how] of ["SIGTERM", "SIGINT", "SHUTDOWN"].entries()) {
+        assert.deepEqual([await server.ask("SET", how, "1"), await server.ask("DEL", KEYS[at])], ["OK", 1]);
+        if (how === "SHUTDOWN") await Promise.allSettled([once(server.child, "exit"), server.ask(how)]);
+        assert.equal(await server.stop(how), 0);
+        server = await start(dir, [], { workers });
+        assert.deepEqual([await server.ask("GET", how), await server.ask("GET", KEYS[at])], ["1", null]);
+      }
+      assert.deepEqual(await server.ask("CONFIG", "GET", "appendonly"), ["appendonly", "no"]);
+    });
+
+  for (const [kind, args, workers] of [
+    ["a store with a log", ["--appendonly", "yes"], 0],
+    ["a store with a log, for workers", ["--appendonly", "yes"], 2],
+    ["a store with maxstorage", ["--maxstorage", "1gb", "--maxmemory", "4mb"], 0],
+    ["Redis' append-only file", undefined, 0],
+  ])
+    test(`without options, a key that is deleted from ${kind} stays deleted after a crash`, async () => {
+      const dir = copyOf("appendonlydir");
+      if (args) {
+        const first = await start(dir, args);
+        for (const key of KEYS) assert.equal(await first.ask("SETRANGE", key, 300_000, "x"), 300_001);
+        await first.ask("SAVE");
+        await first.ask("SET", "source", "logged");
+        await first.stop();
+      }
+      let server = await start(dir, ["--appendfsync", "always"], { workers });
+      assert.equal(await server.ask("DEL", "source"), 1);
+      await server.stop("SIGKILL");
+      server = await start(dir, [], { workers });
+      assert.equal(await server.ask("GET", "source"), null);
+      for (const key of KEYS) assert.equal(await server.ask("GETRANGE", key, 0, key.length - 1), key);
+    });
+
+  test("with an empty save, it writes nothing until it is asked to, and reloads what it saved", async () => {
     const dir = folder();
-    let server = await start(dir);
+    let server = await start(dir, NO_SAVE);
     await server.ask("SET", "unsaved", "1");
     await server.ask("FLUSHALL");
     assert.equal(await server.stop(), 0);
@@ -169,24 +208,27 @@ describe("startup", { concurrency: 3 }, () => {
       () => Promise.allSettled([once(server.child, "exit"), server.ask("SHUTDOWN", "SAVE")]),
     ];
     for (const [count, save] of [...ways, () => {}].entries()) {
-      server = await start(dir);
+      server = await start(dir, NO_SAVE);
       assert.equal(await server.ask("INCR", "count"), count + 1);
       await save();
       await server.stop("SIGKILL");
     }
   });
 
-  test("a directory that another server uses gives a warning, and is never replaced", async () => {
+  test("a directory that another server uses is refused, and is never replaced", async () => {
     const dir = folder();
     const config = configIn(dir, "hz 20\n");
-    const early = await start(dir);
+    const early = await start(dir, NO_SAVE);
     const owner = await start(dir, [], config);
     await owner.ask("SET", "owner", "1");
-    const late = await start(dir, [], config);
-    assert.match(late.output(), / # WARNING: starting without persistence.* is open in process/);
+    await owner.ask("SAVE");
+    for (const options of [{}, config, { workers: 1 }])
+      await assert.rejects(start(dir, [], options), /is open in process.* --dir or --storage, or pass --save ""/);
+    const late = await start(dir, NO_SAVE);
+    assert.match(late.output(), / # Not loading any data .* is open in process/);
     assert.match(await late.ask("SAVE"), /^ERR cannot save: .* is open in process/);
     assert.match(await late.ask("CONFIG", "SET", "appendonly", "yes"), /Unable to use the data directory/);
-    assert.equal(await late.ask("CONFIG", "REWRITE"), "OK");
+    assert.equal(await owner.ask("CONFIG", "REWRITE"), "OK");
     assert.doesNotMatch(readFileSync(join(dir, "redis.conf"), "utf8"), /^(?:save|appendonly)/m);
     assert.equal(await owner.stop(), 0);
     for (const server of [early, late]) {
@@ -196,7 +238,7 @@ describe("startup", { concurrency: 3 }, () => {
       assert.equal(await server.stop(), 0);
     }
     // A server that only loads the data does not keep out one that persists it.
-    const reader = await start(dir);
+    const reader = await start(dir, NO_SAVE);
     assert.deepEqual(await reader.ask("KEYS", "*"), ["owner"]);
     const writer = await start(dir, ["--appendonly", "yes"]);
     assert.equal(await writer.stop(), 0);
@@ -204,13 +246,13 @@ describe("startup", { concurrency: 3 }, () => {
     await until(() => / # Cannot save: .*did not load/.test(reader.output()));
   });
 
-  test("an unusable directory gives a warning, and each dbfilename has its own store", async () => {
+  test("an unusable directory is refused, and each dbfilename has its own store", async () => {
     const dir = copyOf("dump.rdb");
     // Permissions do not stop root.
     writeFileSync(join(dir, "cachelet-data"), "");
     const config = configIn(dir, "hz 20\n");
-    const server = await start(dir, [], config);
-    assert.match(server.output(), /WARNING: starting without persistence/);
+    await assert.rejects(start(dir), /cannot make .*cachelet-data.* --dir or --storage, or pass --save ""/);
+    const server = await start(dir, NO_SAVE);
     await assertContents(server, "rdb");
     assert.match(await server.ask("SAVE"), /^ERR cannot save: cannot make .*cachelet-data/);
     const other = await start(dir, ["--dbfilename", "other.rdb"], config);
@@ -235,9 +277,9 @@ describe("startup", { concurrency: 3 }, () => {
     await assertContents(await start(dir, ["--storage", join("cachelet-data", backups.sort()[2])]), "0");
   });
 
-  test("workers without storage reload what they saved, and cannot be converted while they run", async () => {
+  test("workers without persistence reload what they saved, and cannot be converted while they run", async () => {
     const dir = folder();
-    let server = await start(dir, [], { workers: 2 });
+    let server = await start(dir, NO_SAVE, { workers: 2 });
     for (const key of KEYS) await server.ask("SET", key, key);
     assert.deepEqual(await server.each("SAVE"), ["OK", "OK"]);
     await assert.rejects(start(dir, ["--appendonly", "yes"]), /is open in process/);

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { after, describe } from "node:test";
 import { cli, freePort, Raw, startServer } from "../clients/_server.mjs";
 import { isRunning, isZombie, startTime } from "../js/ps.mjs";
@@ -94,6 +94,16 @@ for (const [name, runner] of [
       process.kill(reader, "SIGINT");
       await gone(reader);
       process.kill(pid, "SIGINT");
+      await gone(pid);
+      assert.equal(await found(storage, "a"), "1");
+    });
+
+    test("a signal that arrives twice, as Ctrl-C does through npm, does not interrupt the last snapshot", async () => {
+      const storage = fresh();
+      const { pid, raw } = await inShell('"$@"', storage);
+      // The snapshot then takes several turns of the event loop.
+      await raw.call("EVAL", "for at = 1, 50000 do redis.call('SET', at, at) end", 0);
+      for (const signal of ["SIGINT", "SIGTERM"]) process.kill(pid, signal);
       await gone(pid);
       assert.equal(await found(storage, "a"), "1");
     });
@@ -193,9 +203,9 @@ for (const [name, runner] of [
       for (let time = 0; time < 3; time++) {
         const [port, httpPort] = [await freePort(), await freePort()];
         const child = spawn(
-          runner[0],
+          resolve(runner[0]),
           [...runner.slice(1), cli, "serve", "--port", String(port), "--http-port", String(httpPort)],
-          { stdio: "ignore" },
+          { cwd: fresh(), stdio: "ignore" },
         );
         started.set(child.pid, startTime(child.pid));
         const ended = once(child, "exit");

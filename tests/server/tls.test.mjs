@@ -28,7 +28,8 @@ for (const [platform, runner] of [
   ["Deno", [deno, "run", "-A"]],
 ]) {
   describe(`a server in ${platform}`, () => {
-    const start = (...args) => startServer({ args: ["--dir", folder, ...args], ...(runner ? { runner } : {}) });
+    const start = (...args) =>
+      startServer({ args: ["--dir", folder, "--save", "", ...args], ...(runner ? { runner } : {}) });
     const certificates = [
       "--tls-cert-file",
       "server.crt",

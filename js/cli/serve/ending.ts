@@ -1,4 +1,5 @@
 // Shuts down a server that was started from the command line: on a signal, on SHUTDOWN, or when its engine crashes.
+import { setImmediate, setTimeout } from "node:timers";
 import type { Cachelet } from "../../client/client.js";
 import type { Instance } from "../../database/instance.js";
 import { sleep } from "../../timing/timers.js";
@@ -7,16 +8,29 @@ import { type Say, WARNING } from "./log.js";
 /** Logs the reason, shuts down, and exits the process with `code`. */
 export type End = (why: string, code: number) => Promise<void>;
 
-/** Receives a request to shut down, with a line for the log. */
-export type Signalled = (signal: "SIGINT" | "SIGTERM", why: string) => void;
-
 /**
- * Listens for the process's signals. Only one thread may do so, because a second signal exits at once, without saving.
+ * Receives a request to shut down, with a line for the log. `insists` means that it deliberately repeats an earlier one,
+ * so that a shutdown in progress exits at once, without saving.
  */
+export type Signalled = (signal: "SIGINT" | "SIGTERM", why: string, insists: boolean) => void;
+
+/** Ctrl-C reaches the whole process group, and npm also forwards it. Signals within this time are one request. */
+const DUPLICATE_SIGNAL_MS = 1000;
+
+/** Listens for the process's signals. Only one thread may do so. */
 export function onSignals(signalled: Signalled): void {
-  process.on("SIGINT", () => signalled("SIGINT", "stopping: interrupted"));
-  process.on("SIGTERM", () => signalled("SIGTERM", "stopping: termination requested"));
-  onNpxExit(() => signalled("SIGTERM", "stopping: npx was terminated"));
+  let state: "none" | "recent" | "earlier" = "none";
+  const listen = (signal: "SIGINT" | "SIGTERM", why: string) =>
+    process.on(signal, () => {
+      const insists = state === "earlier";
+      // Saving can block the event loop. An immediate runs after any duplicate that has waited meanwhile.
+      if (state !== "recent") setTimeout(() => setImmediate(() => (state = "earlier")), DUPLICATE_SIGNAL_MS).unref();
+      state = "recent";
+      signalled(signal, why, insists);
+    });
+  listen("SIGINT", "stopping: interrupted");
+  listen("SIGTERM", "stopping: termination requested");
+  onNpxExit(() => signalled("SIGTERM", "stopping: npx was terminated", false));
 }
 
 /** The parts of a server that a shutdown uses. */
@@ -88,7 +102,8 @@ export function setUpShutdown({ db, say, explain, close, removePidFile, onAborte
   instance.onShutdown = () => {
     if (!isEnding) void end("stopping: a client sent SHUTDOWN", 0);
   };
-  signals((signal, why) => {
+  signals((signal, why, insists) => {
+    if (isEnding && !insists) return;
     if (!isEnding && !instance.closed)
       instance.door.rarely((engine) => engine.end_as(`shutdown-on-${signal.toLowerCase()}`));
     void end(why, 0);

@@ -1,26 +1,23 @@
 // Decides at startup which data a server loads and where it saves, and converts data that is in another layout.
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
-import { files } from "../../storage/files.js";
-import type { HostSettings } from "../options.js";
-import { layoutOf } from "../transfer/layout.js";
+import { type HostSettings, UsageError } from "../options.js";
+import { layoutOf, storeHasLog } from "../transfer/layout.js";
 import { NOTICE, WARNING } from "./log.js";
-import { redisFilesIn } from "./redis-data.js";
-import { holdsData } from "./server-store.js";
+import { isRedisLog, redisFilesIn } from "./redis-data.js";
+import { holdsData, unusableDirectory } from "./server-store.js";
 import type { Source, Startup } from "./startup.js";
 import { finishSwap } from "./swap.js";
 
 /** The data directory if `--storage` names none. */
 const STORAGE = "cachelet-data";
 
-/** Sets `storage`, `storageError` and `redisFile` in the settings. The working directory must be `dir`. */
+/** Sets `storage`, `storageError`, `hasLog` and `redisFile` in the settings. The working directory must be `dir`. */
 export async function findData(startup: Startup): Promise<void> {
   const { settings, say } = startup;
   const isNamed = settings.storage !== "";
-  // Workers that need no storage keep their nodes.conf in the working directory, and save next to it.
-  const isLocal = settings.workers > 0 && !settings.needsStorage;
   const root = resolve(settings.storage || defaultStorage(startup));
-  settings.storage = isLocal ? resolve(".") : root;
+  settings.storage = root;
   let write: (() => Promise<void>) | undefined;
   try {
     if (finishSwap(root)) say(`Finished an interrupted conversion of ${root}`, NOTICE);
@@ -34,18 +31,12 @@ export async function findData(startup: Startup): Promise<void> {
       );
     if (!source) return;
     for (const other of others) say(notLoaded(other, source), WARNING);
+    settings.hasLog = hasLog(source, startup);
     if (source.kind === "redis" && settings.workers === 0) settings.redisFile = source.path;
-    else if (fits(source, settings)) {
-      // The workers of a running server must not share their nodes.conf.
-      if (isLocal && source.kind === "workers")
-        for (const { store, hasStore } of source.workers) if (hasStore) await files(store).open().close();
-      settings.storage = source.path;
-    } else {
-      write = (await import("./convert.js")).lockForConversion(source, root, startup);
-      settings.storage = root;
-    }
+    else if (fits(source, settings)) settings.storage = source.path;
+    else write = (await import("./convert.js")).lockForConversion(source, root, startup);
   } catch (error) {
-    if (settings.needsStorage) throw error;
+    if (settings.needsStorage) throw error instanceof UsageError ? error : unusableDirectory(error, settings);
     settings.storageError = (error as Error).message;
   }
   await write?.();
@@ -57,7 +48,7 @@ function defaultStorage({ parameter, settings }: Startup): string {
   if (name === "dump.rdb") return STORAGE;
   const own = `${STORAGE}-${basename(name, ".rdb")}`;
   // Configurations that ask for persistence have always used the common name.
-  return !settings.needsStorage || existsSync(own) ? own : STORAGE;
+  return !settings.asksForStorage || existsSync(own) ? own : STORAGE;
 }
 
 /** All data that the server could load, in order of precedence. Cachelet's own is newer than the files it was loaded from. */
@@ -71,6 +62,11 @@ function sources(root: string, isNamed: boolean, { door, parameter, settings }: 
     .flatMap((directory) => redisFilesIn(directory, parameter))
     .map((path): Source => ({ kind: "redis", path }));
   return settings.workers > 0 ? [...clusters, ...single, ...redis] : [...single, ...clusters, ...redis];
+}
+
+function hasLog(source: Source, { parameter }: Startup): boolean {
+  if (source.kind === "redis") return isRedisLog(source.path, parameter);
+  return source.kind === "single" ? storeHasLog(source.path) : source.workers.some(({ store }) => storeHasLog(store));
 }
 
 /** Whether the server can load the data as it is. Additional workers start without slots. */

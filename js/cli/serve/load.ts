@@ -7,7 +7,7 @@ import type { HostSettings } from "../options.js";
 import { storeFiles } from "../transfer/layout.js";
 import { type Say, WARNING } from "./log.js";
 import { loadRedisFile } from "./redis-data.js";
-import { holdsData, type ServerStore } from "./server-store.js";
+import { holdsData, type ServerStore, unusableDirectory } from "./server-store.js";
 
 /** What loading needs besides the database. */
 export interface Loading {
@@ -24,17 +24,16 @@ export interface Loading {
 export async function loadData(db: Cachelet, { store, settings, say, takeOver, listen }: Loading): Promise<void> {
   const { instance } = db;
   const { door } = instance;
-  const { needsStorage, hasDefaultSave, recover } = settings;
+  const { needsStorage, asksForStorage, hasLog, recover } = settings;
   store.refusal = settings.storageError;
   let failure = store.refusal;
   try {
-    if (!failure && (needsStorage || hasDefaultSave || storeFiles(store.path).length > 0)) store.open(takeOver);
+    if (!failure && (needsStorage || storeFiles(store.path).length > 0)) store.open(takeOver);
   } catch (error) {
-    if (needsStorage) throw error;
+    if (needsStorage) throw unusableDirectory(error, settings);
     failure = (error as Error).message;
   }
-  if (failure)
-    say(`WARNING: starting without persistence, and without loading any data stored there: ${failure}`, WARNING);
+  if (failure) say(`Not loading any data from ${store.path}: ${failure}`, WARNING);
 
   // The store is attached only after the import, and holds no data until its first snapshot is complete. A start that
   // is killed before that repeats the import. Another server may have saved since the file was chosen.
@@ -59,11 +58,11 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
   }
 
   // Parameters that are named here keep their values. The others get the defaults of a persistent database.
-  const saves = needsStorage || (hasDefaultSave && !failure);
-  const config = { ...settings.given, ...(!needsStorage && { appendonly: "no" }), ...(!saves && { save: "" }) };
+  const logs = asksForStorage || (needsStorage && hasLog);
+  const config = { ...settings.given, ...(!logs && { appendonly: "no" }) };
   const storage = { description: store.description, open: () => store };
   // With nothing to load, the server listens afterwards, so that its first client does not get LOADING.
-  const onLoading = !imports && (needsStorage || store.list("").length > 0) ? listen : undefined;
+  const onLoading = !imports && (asksForStorage || store.list("").length > 0) ? listen : undefined;
   try {
     await openStore(instance, storage, { recover, config, ...(onLoading && { onLoading }) });
   } catch (error) {
@@ -73,13 +72,13 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
       (error.cause as { tooFewDatabases?: string })?.tooFewDatabases
     )
       error.message = `${store.description} has keys outside database 0, which is the only one in a cluster. Nothing was changed`;
-    if (!needsStorage && error instanceof StorageError)
+    if (!asksForStorage && error instanceof StorageError)
       error.message += ". To start without this data, choose another --dir";
     throw error;
   }
 
   if (imports && !door.logs()) door.rarely((engine) => engine.mark_unsaved());
-  if (imports && saves) {
+  if (imports && needsStorage) {
     try {
       // In this order, a failure is known at once. A later wait would retry in the background, while clients are served.
       const saving = instance.persistence!.durable();
@@ -87,15 +86,11 @@ export async function loadData(db: Cachelet, { store, settings, say, takeOver, l
       await saving;
       say(`Saved the data in ${store.path}. ${settings.redisFile} is unchanged, and will not be loaded again`);
     } catch (error) {
-      if (needsStorage || !(error instanceof StorageError)) throw error;
-      say(
-        `WARNING: the data is not saved yet, so a restart loads ${settings.redisFile} again: ${error.message}`,
-        WARNING,
-      );
+      throw error instanceof StorageError ? unusableDirectory(error, settings) : error;
     }
   }
   // The lock would keep out a server that does need the directory. That of a node also protects its nodes.conf.
-  if (!saves && !settings.clusterPort) store.release();
+  if (!needsStorage && !settings.clusterPort) store.release();
 }
 
 /** The lines of the startup summary that say where the data is saved, and what was found there. */
@@ -105,7 +100,7 @@ export function describeData(db: Cachelet, store: ServerStore): string[] {
   const lines = [
     store.isLocked
       ? `persisting to ${store.path}: ${log}; ${get("save") ? `snapshots, save ${get("save")}` : "no save points"}`
-      : "data is in memory only, until SAVE or BGSAVE. Use --storage DIRECTORY or --appendonly yes to persist it",
+      : 'data is in memory only, until SAVE or BGSAVE, because of save ""',
   ];
   const { found, keys, snapshotAt, effects, bytes, ms, cut, lost } = db.recovered!;
   if (found) {

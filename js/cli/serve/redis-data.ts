@@ -22,6 +22,9 @@ export function redisFilesIn(directory: string, parameter: Parameter): string[] 
   return paths.filter((path) => statSync(path).isFile());
 }
 
+/** Whether a path from {@link redisFilesIn} is the append-only file or its manifest. */
+export const isRedisLog = (path: string, parameter: Parameter): boolean => !path.endsWith(parameter("dbfilename"));
+
 /**
  * Loads an RDB file, an append-only file or the files of a manifest into an empty database. `storage` is the server's
  * data directory. `listen` is called once clients would get LOADING, so that none sees the database empty. An empty log
@@ -43,7 +46,7 @@ export async function loadRedisFile(
   const { door } = db.instance;
   const begun = Date.now();
   const allowsTruncated = parameter("aof-load-truncated") === "yes";
-  const isLog = !path.endsWith(parameter("dbfilename"));
+  const isLog = isRedisLog(path, parameter);
   const hasMaxstorage = Number(parameter("maxstorage")) > 0;
   const limits = hasMaxstorage ? "maxmemory and maxstorage" : "maxmemory";
   let current = path;

@@ -21,7 +21,8 @@ Pass redis.conf parameters as options, for example --port 7000 --maxmemory 100mb
   --workers 4                    Run a cluster with one thread per node, on consecutive ports. Use a cluster client
   --cluster-replicas 1           Replicas per master, with --workers
   --requirepass secret           Password for clients
-  --appendonly yes               Persist data with an append-only log. For snapshots only: --appendonly no --save 60 1
+  --appendonly yes               Also log every write. By default, data is saved at Redis' save points and at shutdown
+  --save ""                      Do not persist data
   --storage directory            Persist data in this directory instead of cachelet-data
   --dir directory                Working directory. Redis' dump.rdb or appendonlydir there is loaded at the first start
   --recover salvage              Load the intact part of corrupt storage instead of refusing to start

@@ -209,7 +209,7 @@ function parametersOf(text: Uint8Array): Parameter[] {
 }
 
 /**
- * The defaults of `save` and `appendonly` depend on each other and on the presence of a configuration file. So a rewrite
+ * The defaults of `save` and `appendonly` depend on each other and on the stored data. So a rewrite
  * adds neither while both have their implied values, and otherwise writes both.
  */
 function withPersistence(parameters: Parameter[], implied: Readonly<Record<string, string>> | undefined): Parameter[] {

@@ -1,4 +1,4 @@
-// The server's data directory. A server that does not save creates and locks it only when it is first asked to.
+// The server's data directory. With `save ""`, a server creates and locks it only when it is first asked to.
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Door } from "../../engine/door.js";
@@ -8,6 +8,7 @@ import type { Operation, Store, ValueStore } from "../../storage/adapter.js";
 import { files } from "../../storage/files.js";
 import { limits } from "../../storage/internal/file-limits.js";
 import { isDatabaseObject } from "../../storage/internal/object-names.js";
+import { type HostSettings, UsageError } from "../options.js";
 import { storeFiles } from "../transfer/layout.js";
 import { type Say, WARNING } from "./log.js";
 
@@ -20,6 +21,15 @@ export function holdsData(directory: string, door: Door): boolean {
   if (first !== MANIFEST_NAME) return first !== undefined;
   const manifest = readFileSync(join(directory, MANIFEST_NAME));
   return !door.rarely((engine) => engine.is_blank_manifest(manifest));
+}
+
+/** The error of a server that cannot lock or write its data directory. */
+export function unusableDirectory(cause: unknown, { asksForStorage }: HostSettings): UsageError {
+  const withoutPersistence = asksForStorage ? 'replace the persistence options with --save ""' : 'pass --save ""';
+  return new UsageError(
+    `${(cause as Error).message}. Choose another directory with --dir or --storage, or ${withoutPersistence} to run without persistence`,
+    { cause },
+  );
 }
 
 /** Changes with every write to a store: a snapshot replaces the manifest, and anything else grows the log. */

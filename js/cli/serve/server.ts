@@ -88,7 +88,7 @@ export async function startServer(db: Cachelet, settings: HostSettings, context:
       WARNING,
     );
   await run(db, settings, secured, store, context);
-  if (!settings.needsStorage && settings.hasDefaultSave)
+  if (settings.needsStorage && !settings.asksForStorage)
     implied = { save: parameter("save"), appendonly: parameter("appendonly") };
 }
 
@@ -159,7 +159,6 @@ async function run(
     ...(settings.httpToken ? { httpToken: settings.httpToken } : {}),
     ...(settings.httpReadToken ? { httpReadOnlyToken: settings.httpReadToken } : {}),
     ...(store ? { revocationsFile: resolve(store.path, ".revocations") } : {}),
-    onWarning: (message) => say(`WARNING: ${message}`),
     onLost,
   };
   let noHttp = "";

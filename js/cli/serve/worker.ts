@@ -31,7 +31,7 @@ try {
     if ("call" in order) return links.accept(order.call);
     if ("gone" in order) return links.lose(order.gone);
     if ("listen" in order) return allowListening();
-    if ("signal" in order) return signalled(order.signal, "stopping: termination requested");
+    if ("signal" in order) return signalled(order.signal, "stopping: termination requested", false);
     const { id, args } = order;
     try {
       tell({ id, reply: db.call(...args) });

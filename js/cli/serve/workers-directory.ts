@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import process from "node:process";
 import { files } from "../../storage/files.js";
 import type { HostSettings } from "../options.js";
+import { unusableDirectory } from "./server-store.js";
 
 /**
  * Returns the directory, which stays locked until the process exits. A server that does not need storage gets a temporary
@@ -14,12 +15,15 @@ import type { HostSettings } from "../options.js";
 export function claimWorkersDirectory(settings: HostSettings): string {
   const root = resolve(settings.storage);
   try {
-    // Workers without storage have no store whose lock would protect them.
-    const lock = files(join(root, "worker-1")).open();
-    process.on("exit", () => void lock.close());
+    // Workers without persistence have no store whose lock would protect them. The lock of the root keeps out a single
+    // server, whose data would otherwise compete with theirs at the next start.
+    for (const directory of [join(root, "worker-1"), ...(settings.needsStorage ? [root] : [])]) {
+      const lock = files(directory).open();
+      process.on("exit", () => void lock.close());
+    }
     return root;
   } catch (error) {
-    if (settings.needsStorage) throw error;
+    if (settings.needsStorage) throw unusableDirectory(error, settings);
     settings.storageError ||= (error as Error).message;
     const temporary = mkdtempSync(join(tmpdir(), "cachelet-workers-"));
     process.on("exit", () => rmSync(temporary, { recursive: true, force: true }));

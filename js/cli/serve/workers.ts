@@ -272,7 +272,9 @@ export async function serveWorkers(module: WebAssembly.Module, options: Options,
     mkdirSync(folderOf(worker), { recursive: true });
     return new WorkerNode(worker, optionsOf(options, worker, folderOf(worker)), events);
   });
-  onSignals((signal, why) => end(why, signal));
+  onSignals((signal, why, insists) => {
+    if (!isEnding || insists) end(why, signal);
+  });
   try {
     await Promise.all(nodes.map((node) => node.start(module)));
     // From here on, a worker that dies is restarted.
