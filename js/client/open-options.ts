@@ -57,13 +57,18 @@ export const OPEN_OPTIONS: OptionNames<OpenOptions> = {
   onCleared: 1,
 };
 
+const isStorage = (given: unknown): boolean => typeof (given as Partial<Storage> | null)?.open === "function";
+
 export const checkRecover = (recover: OpenOptions["recover"]): void =>
   checkChoice("recover", recover, ["refuse", "salvage", "evict", "empty"]);
 
 /** Throws for a mistake in the options of `open()` or `openSync()`. */
 export function checkOpenOptions(caller: string, options: OpenOptions): void {
+  if (isStorage(options)) throw new TypeError(`${caller}() takes the adapter as an option: ${caller}({ storage })`);
   checkOptions(caller, options, OPEN_OPTIONS);
   checkRecover(options.recover);
-  if (options.storage && typeof options.storage.open !== "function")
+  if (options.storage && !isStorage(options.storage))
     throw new TypeError('storage must come from an adapter, such as files("data") from "cachelet/storage/files"');
+  for (const name of ["databases", "scriptSteps"] as const)
+    if (Number.isNaN(Number(options[name] ?? 0))) throw new RangeError(`${name} must be a number`);
 }
