@@ -1,9 +1,10 @@
 // Redirects the clients of every copy of ioredis and node-redis in the process, whichever package loads it. Both libraries
-// are CommonJS, so their files pass through Node's CommonJS loader even when they are imported.
+// are CommonJS, so their files pass through the CommonJS loader of Node or Jest even when they are imported.
 import Module, { createRequire } from "node:module";
 import type { Redis } from "ioredis";
 import { clusterClass } from "./ioredis-cluster.js";
 import { redirectArguments } from "./ioredis-connector.js";
+import { canMockFiles, onJestLoad } from "./jest.js";
 import {
   type ClientOptions,
   forClient,
@@ -66,12 +67,13 @@ function wrapFactory(Class: Class, applies: Condition, redirect: Redirect): void
   });
 }
 
+const IOREDIS_CLIENT = /\/built\/(?:Redis|redis\/index)\.js$/;
 const NODE_REDIS_CLIENT = /redis\/client\/dist\/lib\/client\/index\.js$/;
 
 /** The files to patch. The ioredis patterns omit the package name, which differs if it is installed under an alias. */
 const PATCHES: Record<Library, [file: RegExp, patch: Patch][]> = {
   ioredis: [
-    [/\/built\/(?:Redis|redis\/index)\.js$/, patchIoredis],
+    [IOREDIS_CLIENT, patchIoredis],
     [/\/built\/cluster\/index\.js$/, patchIoredisCluster],
   ],
   redis: [
@@ -86,10 +88,19 @@ const PATCHES: Record<Library, [file: RegExp, patch: Patch][]> = {
 
 const require = createRequire(import.meta.url);
 
-/** Calls `visit` for each CommonJS file that is already loaded, and for each that is loaded later. */
-function forEachFile(visit: (path: string, file: LoadedFile) => void): void {
-  const report = (file?: LoadedFile) => file?.filename && visit(file.filename.replaceAll("\\", "/"), file);
+/** Calls `visit` with the default export of each matching CommonJS file that is already loaded, or is loaded later. */
+function forEachClass(pattern: RegExp, visit: (Class: Class, path: string) => void): void {
+  // Under Jest, a file that is already loaded passes through its mock as well.
+  const visited = new WeakSet<object>();
+  const report = (file?: LoadedFile) => {
+    const path = file?.filename?.replaceAll("\\", "/") ?? "";
+    const Class = pattern.test(path) ? file?.exports?.default : undefined;
+    if (typeof Class !== "function" || visited.has(Class)) return;
+    visited.add(Class);
+    visit(Class, path);
+  };
   for (const file of Object.values(require.cache)) report(file);
+  if (canMockFiles()) return onJestLoad((filename, exports) => report({ filename, exports } as LoadedFile));
   if (!Object.hasOwn(Module.prototype, "load")) return;
   wrapMethod(Module.prototype, "load", (file: LoadedFile, load, args) => {
     const result = load(...args);
@@ -117,38 +128,28 @@ export function usesNodeLoader(): boolean {
 
 /** Redirects the clients that any copy of `library` creates while `applies` returns true. */
 export function redirectCopies(library: Library, applies: Condition): void {
-  forEachFile((path, file) => {
-    const patch = PATCHES[library].find(([pattern]) => pattern.test(path))?.[1];
-    if (patch && typeof file.exports?.default === "function") patch(file.exports.default, applies);
-  });
+  for (const [pattern, patch] of PATCHES[library]) forEachClass(pattern, (Class) => patch(Class, applies));
 }
 
 /** Replaces the `Cluster` export of every copy of ioredis. */
 export function replaceIoredisClusters(): void {
-  forEachFile((path, file) => {
-    if (!path.endsWith("/built/index.js")) return;
-    const Client = file.exports?.default;
-    if (!Client?.prototype?.parseOptions) return;
+  forEachClass(IOREDIS_CLIENT, (Client, path) => {
+    if (!Client.prototype?.parseOptions) return;
     const Cluster = clusterClass(Client as unknown as typeof Redis);
-    // Since version 5, the export is a getter that reads the default export of the cluster's own file.
-    if (!Reflect.set(Client, "Cluster", Cluster))
-      require(path.replace(/index\.js$/, "cluster/index.js")).default = Cluster;
+    // The package's export comes from this file. Version 4 copies it to the class, and later versions use a getter.
+    require(path.replace(IOREDIS_CLIENT, "/built/cluster/index.js")).default = Cluster;
+    if (Object.hasOwn(Client, "Cluster")) Reflect.set(Client, "Cluster", Cluster);
   });
 }
 
 /** Stops the node-redis clients that no factory redirected: those that already exist, and those created with `new`. */
 export function refuseOtherNodeRedisClients(): void {
-  forEachFile((path, file) => {
-    if (!NODE_REDIS_CLIENT.test(path) || !file.exports?.default) return;
-    wrapMethod(
-      file.exports.default.prototype,
-      "connect",
-      async (client: { options?: ClientOptions }, connect, args) => {
-        if (isOurs(client.options?.socket?.path)) return connect(...args);
-        throw new Error(
-          'This node-redis client would connect to a real server. Call createClient() after loading "cachelet/intercept"',
-        );
-      },
-    );
+  forEachClass(NODE_REDIS_CLIENT, (Class) => {
+    wrapMethod(Class.prototype, "connect", async (client: { options?: ClientOptions }, connect, args) => {
+      if (isOurs(client.options?.socket?.path)) return connect(...args);
+      throw new Error(
+        'This node-redis client would connect to a real server. Call createClient() after loading "cachelet/intercept"',
+      );
+    });
   });
 }

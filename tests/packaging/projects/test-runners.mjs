@@ -32,6 +32,9 @@ test("the application's clients share an in-process server", async () => {
 });
 `;
 
+/** Under Babel, the real node-redis has no default export. */
+const withoutDefaultImport = application.replace("import redis,", 'import * as redis from "redis";\nimport');
+
 const bullmq = (name) => `import { Queue, Worker } from "${name}";
 import { serverAt } from "cachelet/ioredis";
 ${address}
@@ -54,6 +57,15 @@ test("@keyv/redis stores its keys in process", async () => {
   await store.set("keyv", "1");
   await store.disconnect();
   expect(serverAt(url).db.get("keyv")).toBe("1");
+});
+`;
+
+const reloaded = `${address}
+test("clients stay in process after jest.resetModules()", async () => {
+  for (const expected of [1, 2]) {
+    jest.resetModules();
+    expect(await new (require("ioredis"))(url).incr("reloaded")).toBe(expected);
+  }
 });
 `;
 
@@ -83,6 +95,7 @@ const jestMock = `jest.mock("ioredis", () => require("cachelet/ioredis"));
 jest.mock("redis", () => require("cachelet/node-redis"));
 `;
 
+const setupFiles = ["cachelet/intercept"];
 const moduleNameMapper = { "^ioredis$": "cachelet/ioredis", "^redis$": "cachelet/node-redis" };
 const alias = { ioredis: "cachelet/ioredis", redis: "cachelet/node-redis" };
 const babel = { "\\.js$": ["babel-jest", { plugins: ["@babel/plugin-transform-modules-commonjs"] }] };
@@ -103,7 +116,7 @@ const vitestConfig = (test) => ({
   "vitest.config.js": `export default ${JSON.stringify({ test: { globals: true, testTimeout: 60_000, ...test } })};\n`,
 });
 
-/** Runs the commands, of which `refused` must fail with the advice of cachelet/intercept. */
+/** Runs the commands. The command `refused`, if given, must fail with the advice of cachelet/intercept. */
 const check =
   (commands, refused) =>
   async (folder, { shell }) => {
@@ -111,7 +124,7 @@ const check =
     const run = (command) => shell(folder, `DECOY_URL=${decoy.url} ${command}`);
     try {
       for (const command of commands) await run(command);
-      await assert.rejects(run(refused), /cachelet\/intercept needs Node's module loader/);
+      if (refused) await assert.rejects(run(refused), /cachelet\/intercept needs Node's module loader/);
       return decoy.connections === 0 ? "PONG 1" : `the decoy received ${decoy.connections} connections`;
     } finally {
       decoy.close();
@@ -127,15 +140,25 @@ export const jest = (version) => ({
     ...directory("mapper", jestConfig({ moduleNameMapper, transform: babel }), tests),
     ...directory("esm", jestConfig({ moduleNameMapper, transform: {} }, "module"), tests),
     ...directory("mock", jestConfig({ transform: babel }), { application, bullmq: tests.bullmq }, jestMock),
-    ...directory("intercept", jestConfig({ setupFiles: ["cachelet/intercept"], transform: babel }), { application }),
+    ...directory("intercept", jestConfig({ setupFiles, transform: babel }), {
+      ...tests,
+      application: withoutDefaultImport,
+      keyv,
+      reloaded,
+    }),
+    ...directory("intercept-esm", jestConfig({ setupFiles, transform: {} }, "module"), { ...tests, keyv }),
+    ...directory("both", jestConfig({ setupFiles, moduleNameMapper, transform: babel }), { application, keyv }),
   },
-  check: check([`${JEST} mapper mock`, `NODE_OPTIONS=--experimental-vm-modules ${JEST} esm`], `${JEST} intercept`),
+  check: check([
+    `${JEST} intercept both mapper mock`,
+    `NODE_OPTIONS=--experimental-vm-modules ${JEST} intercept-esm esm`,
+  ]),
 });
 
 export const vitest = (version, vite) => ({
   packages: { ...packages, vitest: version, vite },
   files: {
-    ...directory("intercept", vitestConfig({ setupFiles: ["cachelet/intercept"] }), { ...tests, keyv }),
+    ...directory("intercept", vitestConfig({ setupFiles }), { ...tests, keyv }),
     ...directory("mock", vitestConfig({}), { ...tests, keyv, realClients }, viMock),
     ...directory("alias", vitestConfig({ alias }), { application }),
   },
