@@ -44,6 +44,17 @@ export function appOf({ Hono, stream, cache, session, createCache }, db) {
       await body.write(name ?? "guest");
     }),
   );
+  app.get("/kept/half", (c) =>
+    stream(
+      c,
+      async (body) => {
+        await body.write(String(++made));
+        throw new Error("halfway");
+      },
+      async () => {},
+    ),
+  );
+  app.get("/kept/public", (c) => page(c, { "Cache-Control": "public" }));
   app.post("/purge/:tag", async (c) => {
     await createCache(database(c), { prefix: "hono:cache:" }).deleteByTag(c.req.param("tag"));
     return c.text("done");
@@ -71,6 +82,11 @@ export function appOf({ Hono, stream, cache, session, createCache }, db) {
     const path = c.req.query("then");
     if (path) await app.request(path, { method: "POST", headers: { Cookie: c.req.header("Cookie") } }, c.env);
     return c.text("viewed");
+  });
+  app.post("/me/types", (c) => {
+    const before = c.var.session.get("seen");
+    c.var.session.set("seen", new Map([[1n, new Date(0)]]));
+    return c.text(before?.get(1n).toISOString() ?? "unset");
   });
   app.post("/me/sign-out", (c) => {
     c.var.session.destroy();

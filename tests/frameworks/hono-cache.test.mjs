@@ -10,8 +10,10 @@ import { compress } from "hono/compress";
 import { cors } from "hono/cors";
 import { etag } from "hono/etag";
 import { requestId } from "hono/request-id";
-import { stream, streamText } from "hono/streaming";
-import { createGate, send, start } from "./hono-requests.mjs";
+import { jsx } from "hono/jsx";
+import { renderToReadableStream } from "hono/jsx/streaming";
+import { stream, streamSSE, streamText } from "hono/streaming";
+import { createGate, send, start, streamed } from "./hono-requests.mjs";
 
 const NOW = Date.UTC(2030, 0, 1);
 const db = await open({ now: () => NOW });
@@ -46,10 +48,7 @@ for (const [order, middleware] of Object.entries(ORDERS)) {
     let gate;
     const app = new Hono().use(...middleware(cache(db, options))).get("/", (c) => {
       for (const [name, value] of Object.entries(headers)) c.header(name, value);
-      return stream(c, async (body) => {
-        await gate.pass();
-        await body.write(greet(c));
-      });
+      return streamed(c, () => gate.pass().then(() => greet(c)));
     });
     return async (headers) => {
       gate = createGate();
@@ -136,24 +135,53 @@ test("the key includes the origin, and distinguishes generated keys and request 
   assert.equal((await send(counting({ vary: "B" }), "/", { a: "x" })).headers.age, undefined);
 });
 
-test("an entry of 05911d7 is served only where no session can have influenced it", async () => {
-  const entry = { status: 200, headers: [], body: "old", isBytes: false, at: Date.now() };
-  const handler = (c) => c.text("new");
-  // Hono 5 does not list the matched routes, so no old entry can be validated there.
-  const listsRoutes = await textOf(
-    new Hono().get("/", (c) => c.text(c.req.matchedRoutes ? "yes" : "")),
-    "/",
-  );
+test("an entry of an earlier release is a miss, even if it says public", async () => {
+  const entry = { status: 200, headers: [["cache-control", PUBLIC]], body: "old", isBytes: false, at: Date.now() };
+  const store = createCache(db, { prefix: "hono:cache:" });
   const cases = [
-    [listsRoutes ? "old" : "new", [cache(db), handler]],
-    ["new", [session(db), cache(db), handler]],
-    ["new", [cache(db), session(db), handler]],
-    ["new", [cache(db, { keyGenerator: (c) => c.req.url }), handler]],
-    ["new", [cache(db), handler], [["expires", "0"]]],
+    ["1", entry],
+    ["1", { ...entry, vary: [] }],
+    ["old", { ...entry, vary: [], audience: "anonymous" }],
   ];
-  for (const [expected, handlers, headers = []] of cases) {
-    db.set('hono:cache:k:["http://localhost/"]', `\n${JSON.stringify({ ...entry, headers })}`);
-    assert.equal(await textOf(new Hono().get("/", ...handlers), "/"), expected);
+  for (const [expected, stored] of cases) {
+    await store.set('["http://localhost/"]', stored);
+    assert.equal(await textOf(counting(), "/"), expected);
+  }
+});
+
+test("responses of the streaming helpers are not stored, because they hide errors", async (t) => {
+  t.mock.method(console, "error", () => {});
+  const fail = () => assert.fail("halfway");
+  const half = (body) => body.write("half").then(fail);
+  const chunked = { "Transfer-Encoding": "chunked" };
+  const handlers = [
+    ...[stream, streamText, streamSSE].map((helper) => (c) => helper(c, half)),
+    (c) => stream(c, (body) => body.write("whole")),
+    (c) =>
+      c.body(
+        renderToReadableStream(jsx(fail, {}), () => {}),
+        200,
+        chunked,
+      ),
+  ];
+  for (const handler of handlers) {
+    for (const between of [[], [etag()], [cache(db, { prefix: "hono:cache:k:inner:" })]]) {
+      const { headers } = await send(new Hono().get("/", cache(db), ...between, handler), "/");
+      assert.match(headers["cache-status"], /Cachelet; fwd=miss; detail="streaming helper"$/);
+      assert.deepEqual(storedKeys(), []);
+    }
+  }
+});
+
+test("a stream that reports its errors is stored, also if it was fetched in chunks", async () => {
+  const fetched = { "Transfer-Encoding": "chunked", Date: new Date().toUTCString() };
+  const app = new Hono()
+    .use(cache(db))
+    .get("/own", (c) => streamed(c, () => "page"))
+    .get("/fetched", () => new Response(new Blob(["page"]).stream(), { headers: fetched }));
+  for (const path of ["/own", "/fetched"]) {
+    await send(app, path);
+    assert.equal((await send(app, path)).headers["cache-status"], "Cachelet; hit");
   }
 });
 
@@ -222,14 +250,14 @@ test("hop-by-hop headers are not stored", async () => {
   const app = new Hono().get("/", cache(db), (c) => {
     for (const name of ["Keep-Alive", "X-Hop", "X-End"]) c.header(name, "1");
     c.header("Connection", "x-hop");
-    return streamText(c, (body) => body.write("page"));
+    return c.text("page", 200, { "Transfer-Encoding": "chunked", Date: new Date().toUTCString() });
   });
   await send(app, "/");
   assert.deepEqual(Object.keys((await send(app, "/")).headers), [
     "age",
+    "cache-status",
     "content-type",
     "date",
-    "x-content-type-options",
     "x-end",
   ]);
 });
@@ -237,10 +265,10 @@ test("hop-by-hop headers are not stored", async () => {
 test("headers from earlier middleware belong to each request", async () => {
   const app = new Hono()
     .use(requestId(), cors({ origin: ["http://a.test", "http://b.test"] }))
-    .use((c, next) => (c.req.header("X-Greet") && c.header("Set-Cookie", "seen=1"), next()))
+    .use((c, next) => (c.req.header("X-Request-Id") === "second" && c.header("Set-Cookie", "seen=1"), next()))
     .get("/", cache(db, { cacheControl: PUBLIC }), (c) => c.text("page"));
   await send(app, "/", { origin: "http://a.test", "x-request-id": "first" });
-  const { headers } = await send(app, "/", { origin: "http://c.test", "x-request-id": "second", "x-greet": "1" });
+  const { headers } = await send(app, "/", { origin: "http://c.test", "x-request-id": "second" });
   assert.ok("age" in headers);
   assert.deepEqual(
     ["x-request-id", "access-control-allow-origin", "set-cookie", "cache-control"].map((name) => headers[name]),
@@ -298,7 +326,7 @@ test("a successful unsafe request invalidates every variant of its URL", async (
     const app = new Hono()
       .use(cache(db, options))
       .all("*", (c) => c.text("page", Number(c.req.header("X-Status") ?? 200)));
-    const isHit = async (path) => "age" in (await send(app, path, { a: "x" })).headers;
+    const isHit = async (path) => "age" in (await send(app, path, options.vary ? { a: "x" } : {})).headers;
     await isHit("/a");
     await isHit("/b");
     await send(app, "/a", { "x-status": "403" }, { method: "POST" });
@@ -341,7 +369,7 @@ test("incomplete bodies are not stored", async () => {
   const app = new Hono()
     .use(cache(db))
     .get("/short", (c) => c.text("abc", 200, { "Content-Length": "9" }))
-    .get("/left", (c) => stream(c, async (body) => (await body.write("a"), client.abort())))
+    .get("/left", (c) => streamed(c, () => (client.abort(), "a")))
     .get("/broken", (c) => c.body(new ReadableStream({ pull: (controller) => controller.error(new Error("broken")) })));
   await send(app, "/short");
   await send(app, "/left", {}, { signal: client.signal });
@@ -351,7 +379,7 @@ test("incomplete bodies are not stored", async () => {
 
 test("a tag that is invalidated while the body streams keeps the response out of the cache", async () => {
   const gate = createGate();
-  const app = new Hono().get("/", cache(db, { tags: ["posts"] }), (c) => stream(c, gate.pass));
+  const app = new Hono().get("/", cache(db, { tags: ["posts"] }), (c) => streamed(c, gate.pass));
   const { finish } = await start(app, "/");
   await createCache(db, { prefix: "hono:cache:" }).deleteByTag("posts");
   gate.open();

@@ -16,6 +16,17 @@ export async function start(app, url, headers = {}, init = {}) {
 
 export const send = async (...args) => (await start(...args)).finish();
 
+/** A response whose body is the string that `produce` resolves to. Unlike with Hono's `stream()`, an error aborts it. */
+export const streamed = (c, produce) =>
+  c.body(
+    new ReadableStream({
+      async start(controller) {
+        controller.enqueue(new TextEncoder().encode(await produce()));
+        controller.close();
+      },
+    }),
+  );
+
 /** Pauses a handler at `await gate.pass()`. `reached` resolves when it is there, and `open()` lets it continue. */
 export function createGate() {
   const gate = {};

@@ -262,15 +262,91 @@ test("a full database can delete the last value of a session", async (t) => {
   assert.deepEqual(await site.values(cookie), {});
 });
 
-test("late changes that need a cookie are discarded with a warning", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
+test("late changes that need a cookie throw", async () => {
+  const refused = (change) => (s) => assert.throws(() => change(s), /needs a new cookie/);
+  const failures = [];
+  const late = (cookie, change) =>
+    site.stream(cookie, (s) => Promise.try(refused(change), s).catch((error) => failures.push(error)));
   db.flushall();
-  await site.stream(undefined, (s) => s.set("cart", ["tea"]));
+  await late(undefined, (s) => s.set("cart", ["tea"]));
   assert.equal(db.dbsize(), 0);
-  assert.match(warn.mock.calls[0].arguments[0], /need a new cookie/);
   const { cookie } = await site.run(undefined, (s) => s.set("theme", "dark"));
-  await site.stream(cookie, signIn);
+  await late(cookie, signIn);
   assert.deepEqual([await site.values(cookie), db.dbsize()], [{ theme: "dark" }, 1]);
+  await late(cookie, signInAfresh);
+  assert.deepEqual([await site.values(cookie), failures], [{}, []]);
+});
+
+test("a WebSocket upgrade that needs a cookie fails", async () => {
+  // Only Workers can construct a response with this status.
+  const upgrade = (change) => (s) => (change(s), Object.defineProperty(new Response(), "status", { value: 101 }));
+  const cookie = await site.signIn();
+  assert.equal(
+    (
+      await site.run(
+        cookie,
+        upgrade((s) => s.set("theme", "dark")),
+      )
+    ).status,
+    101,
+  );
+  for (const each of [undefined, cookie])
+    assert.match((await site.run(each, upgrade(signIn))).text, /needs a new cookie/);
+  assert.deepEqual(await site.values(cookie), { user: "ada", theme: "dark" });
+});
+
+test("values keep the types of typed(), also when they are changed in place", async () => {
+  const values = [
+    new Date(0),
+    new Set([1]),
+    new Map([["a", 2n]]),
+    2n ** 70n,
+    2 ** 60,
+    NaN,
+    Uint8Array.of(255),
+    "12",
+    null,
+  ];
+  const read = async (cookie) => {
+    let value;
+    await site.run(cookie, (s) => void (value = s.get("cart")));
+    return value;
+  };
+  for (const value of [...values, { values }]) {
+    const { cookie } = await site.run(undefined, (s) => s.set("cart", value));
+    assert.deepEqual(await read(cookie), value);
+  }
+  const { cookie } = await site.run(undefined, (s) => s.set("cart", new Set(["tea"])));
+  await site.run(cookie, (s) => void s.get("cart").add("cake"));
+  assert.deepEqual(await read(cookie), new Set(["tea", "cake"]));
+});
+
+test("set() throws for a value that cannot be restored", async () => {
+  for (const value of [Promise.resolve(), () => {}, { file: new Blob([]) }])
+    assert.match((await site.run(undefined, (s) => s.set("cart", value))).text, /^TypeError/);
+});
+
+test("JSON values are stored as JSON, and a string that looks encoded stays a string", async () => {
+  const { cookie: dated } = await site.run(undefined, (s) => s.set("cart", new Date(0)));
+  const lookalike = db.hget(keyOf(dated), "cart");
+  for (const value of [lookalike, [lookalike], "ada", "1970-01-01T00:00:00.000Z", {}, 7]) {
+    const { cookie } = await site.run(undefined, (s) => s.set("cart", value));
+    assert.equal(db.hget(keyOf(cookie), "cart"), JSON.stringify(value));
+    assert.deepEqual(await site.values(cookie), { cart: value });
+  }
+  const stored = deadCookie();
+  db.hset(keyOf(stored), "cart", JSON.stringify(2 ** 60));
+  assert.deepEqual(await site.values(stored), { cart: 2 ** 60 });
+});
+
+test("a request that only reads a converted value does not overwrite a concurrent change", async () => {
+  for (const value of [{ toJSON: () => "tea" }, { toJSON: () => ({ tea: 1 }) }, { tea: 1, total() {} }, new Set([1])]) {
+    const { cookie } = await site.run(undefined, (s) => s.set("cart", value));
+    const reader = await site.hold(cookie, (s) => void s.get("cart"));
+    await site.run(cookie, (s) => s.set("cart", "cake"));
+    await reader();
+    assert.deepEqual(await site.values(cookie), { cart: "cake" });
+  }
 });
 
 test("a late change that cannot be saved is logged and aborts the stream", async (t) => {

@@ -123,6 +123,7 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
       "events",
       "missing",
       "long",
+      "half",
       "for-me",
     ]) {
       assert.notEqual(await text(`/kept/${name}`), await text(`/kept/${name}`), name);
@@ -136,6 +137,23 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
     assert.equal(await text("/kept/stream", { headers: { cookie } }), "hello ada");
     assert.equal(await text("/kept/stream"), "hello guest");
     assert.deepEqual(await all(cookie), { name: "ada", views: 1 });
+  });
+
+  test(`${place}: a personal request shares only public responses, unless its cookie is an unused session`, async () => {
+    const cookie = cookieOf(await post("/me/sign-in/ada"));
+    const [plain, shared] = [await text("/kept/plain"), await text("/kept/public")];
+    assert.equal(await text("/kept/plain", { headers: { cookie } }), plain);
+    for (const headers of [{ cookie: "user=ada" }, { "x-api-key": "ada" }]) {
+      const response = await ask("/kept/plain", { headers });
+      assert.notEqual(await response.text(), plain);
+      assert.match(response.headers.get("cache-status"), new RegExp(`request header ${Object.keys(headers)}`));
+      assert.equal(await text("/kept/public", { headers }), shared);
+    }
+  });
+
+  test(`${place}: session values keep their types`, async () => {
+    const again = await post("/me/types", cookieOf(await post("/me/types")));
+    assert.equal(await again.text(), "1970-01-01T00:00:00.000Z");
   });
 
   test(`${place}: deleting a tag invalidates its responses`, async () => {

@@ -8,6 +8,7 @@ import { test } from "node:test";
 const REPEATS = {
   "tests/clients/drivers/isolation.test.mjs": "ioredis=ioredis6,redis=redis5",
   "tests/frameworks/hono-cache.test.mjs": "hono=hono5",
+  "tests/frameworks/hono-personal.test.mjs": "hono=hono5",
   "tests/frameworks/hono-session.test.mjs": "hono=hono5",
 };
 

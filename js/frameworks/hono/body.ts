@@ -45,6 +45,26 @@ export async function isStreaming(c: Context): Promise<boolean> {
   return !headers.has("Content-Length") && !(await copyBody(c, PROBE_BYTES, PROBE_MS));
 }
 
+/**
+ * Call this before the handler. The returned function says whether the handler has used one of Hono's streaming helpers.
+ * They end the body normally after an error, so a partial body cannot be told from a complete one.
+ */
+export function watchStreamHelpers(c: Context): () => boolean {
+  const newResponse = c.newResponse.bind(c) as (...args: unknown[]) => Response;
+  let isCalled = false;
+  // stream() sets no header. Its only trace is that it passes a bare stream to this method, which Hono 5 defines as a getter.
+  Object.defineProperty(c, "newResponse", {
+    configurable: true,
+    writable: true,
+    value(...args: unknown[]): Response {
+      isCalled ||= args.length === 1 && args[0] instanceof ReadableStream;
+      return newResponse(...args);
+    },
+  });
+  // Streamed JSX sets Transfer-Encoding. So may a fetched response, which has a Date and does report errors.
+  return () => isCalled || (c.res.headers.has("Transfer-Encoding") && !c.res.headers.has("Date"));
+}
+
 /** Runs `action` when the body ends or is cancelled. The client sees the end only after the action has succeeded. */
 export function beforeBodyEnds(c: Context, action: () => Promise<void>): void {
   if (!c.res.body || c.res.body.locked) return;

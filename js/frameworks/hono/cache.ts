@@ -5,23 +5,27 @@ import { WrongClientError } from "../../client/require-client.js";
 import { type Duration, milliseconds } from "../../errors/duration.js";
 import { Cache } from "../../cache/index.js";
 import { checkOptions, type OptionNames, type Size, toBytes, warnOnce } from "../../errors/options.js";
-import { copyBody, isStreaming } from "./body.js";
+import { copyBody, isStreaming, watchStreamHelpers } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
 import { endToEnd, freshnessLifetime, hasDirective, initialAge, listOf } from "./http-caching.js";
+import { personalHeader } from "./personal-headers.js";
 import { encodeBody, responseFrom, type StoredResponse } from "./stored-response.js";
 
 /** Options of {@link cache}. */
 export interface ResponseCacheOptions {
   /** Lifetime of a response without `s-maxage`, `max-age` or `Expires`. Default: 1 minute. */
   ttl?: Duration;
-  /** Request headers to add to the cache key. A response whose `Vary` lists any other header is not cached. */
+  /**
+   * Request headers to add to the cache key. Name `Cookie` or `X-API-Key` here to cache a response for each visitor. A
+   * response whose `Vary` lists any other header is not cached.
+   */
   vary?: string | readonly string[];
-  /** `Cache-Control` for cacheable responses that have none. */
+  /** `Cache-Control` for cacheable responses that have none. `public` here does not admit personal requests. */
   cacheControl?: string;
   /** Statuses to cache. Default: 200. */
   cacheableStatusCodes?: readonly number[];
-  /** Replaces the path and query in the cache key. The scheme and host are always part of the key. */
+  /** Replaces the path and query in the cache key. The scheme, host and forwarded host are always part of the key. */
   keyGenerator?: (c: Context) => string | Promise<string>;
   /** Tags for `createCache(db, { prefix }).deleteByTag()`. */
   tags?: readonly string[] | ((c: Context) => readonly string[]);
@@ -51,7 +55,7 @@ const CACHE_OPTIONS: OptionNames<ResponseCacheOptions> = {
 const SAFE_METHODS = ["GET", "HEAD", "OPTIONS", "TRACE", "QUERY"];
 
 /** Only the handler can evaluate these request headers. */
-const HANDLER_HEADERS = ["Range", "If-Match", "If-Unmodified-Since"];
+const HANDLER_HEADERS = ["range", "if-match", "if-unmodified-since"];
 
 /** Partial responses and the results of preconditions, which mean nothing to another request. */
 const NEVER_CACHED = [101, 206, 304, 412, 416];
@@ -59,11 +63,69 @@ const NEVER_CACHED = [101, 206, 304, 412, 416];
 /** A slower body is not cached, so that an endless stream stops once its client has disconnected. */
 const MAX_STREAM_MS = 30_000;
 
-type Writer = (response: StoredResponse) => Promise<void>;
+type Writer = (response: StoredResponse, expiresAt: number) => Promise<void>;
+
+/** What the cache knows about a request that it passes to the handler. */
+interface Miss {
+  key: string;
+  /** The headers that earlier middleware has set for this request. */
+  outer: Headers;
+  /** The name of a request header that may identify the visitor. */
+  personal: string | undefined;
+  /** Stores the response, or says why the request does not allow that. */
+  write: Writer | string;
+}
 
 const usesSession = (c: Context): boolean =>
   stateOf(c).sessions.some(({ session }) => session.isUsed) ||
   (c.get("session") as { isUsed?: boolean } | undefined)?.isUsed === true;
+
+/** Adds this cache's entry to `Cache-Status` (RFC 9211). `cause` says why the response is not stored. */
+function reportStatus(c: Context, outcome: "hit" | "fwd=miss" | "fwd=bypass", cause?: string): void {
+  const detail = cause === undefined ? "" : `; detail=${JSON.stringify(cause)}`;
+  editableHeaders(c).append("Cache-Status", `Cachelet; ${outcome}${detail}`);
+}
+
+/** An upgrade response cannot be copied, and a missing response is for Hono to report. */
+const hasEditableResponse = (c: Context): boolean => c.finalized && c.res.status !== 101;
+
+/** The hosts that proxies report. Behind one, the URL may have the same host for several sites. */
+function forwardedHosts(c: Context): string[] {
+  const { headers } = c.req.raw;
+  const standard = headers.get("Forwarded")?.match(/(?<=\bhost="?)[^";,]+/gi) ?? [];
+  const hosts = [...listOf(headers.get("X-Forwarded-Host")), ...listOf(standard)];
+  return hosts.filter((host) => host !== new URL(c.req.url).host);
+}
+
+/** Whether `public` comes from the handler, rather than from earlier middleware or the `cacheControl` option. */
+function handlerSaysPublic(c: Context, outer: Headers): boolean {
+  if (stateOf(c).hasDefaultControl || outer.get("Cache-Control") === c.res.headers.get("Cache-Control")) return false;
+  return hasDirective(c.res.headers, "public");
+}
+
+function respondWith(c: Context, stored: StoredResponse, outer: Headers): void {
+  const response = responseFrom(stored, c.req.raw.headers, outer);
+  // Older versions of Hono 4 leave the headers that were set directly on c.res out of `outer`.
+  for (const [name, value] of c.res.headers)
+    if (!outer.has(name) && name !== "content-type") response.headers.set(name, value);
+  if (stored.audience !== "everyone") stateOf(c).hasDefaultControl = true;
+  replaceResponse(c, response);
+}
+
+/** Notes the state of the tags, so that an invalidation while the handler runs keeps its response out of the cache. */
+async function beginWrite(store: Cache, key: string, tags: readonly string[]): Promise<Writer> {
+  let deadline = 0;
+  const ttl = () => Math.max(deadline - Date.now(), 0);
+  const write = await store.begin<StoredResponse>(key, { ttl }).catch((error: unknown) => {
+    // Redis 6 lacks the command options for tags. It can still cache, without invalidating other variants.
+    if ((error as { code?: unknown }).code !== "ERR" || tags.length > 0) throw error;
+    return store.begin<StoredResponse>(key, { ttl, tags });
+  });
+  return (response, expiresAt) => {
+    deadline = expiresAt;
+    return write(response);
+  };
+}
 
 /** The settings and steps of one `cache()` middleware. */
 class ResponseCache {
@@ -93,64 +155,83 @@ class ResponseCache {
 
   /** Handles a GET or HEAD request. */
   async serve(c: Context, next: () => Promise<void>): Promise<void> {
+    // Not even `public` or `vary` overrides this header, because a hit would skip the check of the credentials.
+    if (c.req.raw.headers.has("Authorization")) {
+      await next();
+      if (hasEditableResponse(c)) reportStatus(c, "fwd=bypass", "request header authorization");
+      return;
+    }
+    const miss = await this.#lookUp(c);
+    if (!miss) return reportStatus(c, "hit");
+
+    const state = stateOf(c);
+    const usedStreamHelper = watchStreamHelpers(c);
+    const requestedAt = Date.now();
+    state.waitingCaches++;
+    await next().finally(() => state.waitingCaches--);
+    if (!hasEditableResponse(c)) return;
+    addVary(c, this.#vary);
+    const cause = usedStreamHelper() ? "streaming helper" : await this.#offer(c, miss, requestedAt);
+    const isBypassed = cause !== undefined && (miss.personal !== undefined || typeof miss.write === "string");
+    reportStatus(c, isBypassed ? "fwd=bypass" : "fwd=miss", cause);
+    if (state.isVaryDeferred && state.waitingCaches === 0) addVary(c, ["Cookie"]);
+  }
+
+  /** Responds from the cache and returns undefined, or prepares to store the handler's response. */
+  async #lookUp(c: Context): Promise<Miss | undefined> {
     const request = c.req.raw.headers;
     const resource = await this.#resourceOf(c);
     const key = this.#keyOf(c, resource);
     // Reading c.res instead would make Hono prefer these headers to the handler's.
     const outer = c.newResponse(null, { status: 200 }).headers;
-    let write: Writer | undefined;
-    let expiresAt = 0;
-    if (!usesSession(c) && !HANDLER_HEADERS.some((name) => request.has(name))) {
-      try {
-        const { tags: option } = this.#options;
-        const tags = (typeof option === "function" ? option(c) : option) ?? [];
-        const store = this.#storeOf(c, [...tags, ...this.#variantTags(resource)]);
-        const stored = await store.get<StoredResponse>(key);
-        if (stored && this.#isValid(c, stored)) {
-          const response = responseFrom(stored, request, outer);
-          // Older versions of Hono 4 leave the headers that were set directly on c.res out of `outer`.
-          for (const [name, value] of c.res.headers)
-            if (!outer.has(name) && name !== "content-type") response.headers.set(name, value);
-          return replaceResponse(c, response);
-        }
-        if (c.req.method === "GET" && !hasDirective(request, "no-store")) {
-          const ttl = () => Math.max(expiresAt - Date.now(), 0);
-          write = await store.begin<StoredResponse>(key, { ttl }).catch((error: unknown) => {
-            // Redis 6 lacks the command options for tags. It can still cache, without invalidating other variants.
-            if ((error as { code?: unknown }).code !== "ERR" || tags.length > 0) throw error;
-            return store.begin<StoredResponse>(key, { ttl, tags });
-          });
-        }
-      } catch (error) {
-        this.#report(error, key);
+    const personal = personalHeader(c, this.#vary);
+    const miss = (write: Miss["write"]): Miss => ({ key, outer, personal, write });
+    if (usesSession(c)) return miss("session used");
+    const precondition = HANDLER_HEADERS.find((name) => request.has(name));
+    if (precondition) return miss(`request header ${precondition}`);
+    try {
+      const { tags: option } = this.#options;
+      const tags = (typeof option === "function" ? option(c) : option) ?? [];
+      const store = this.#storeOf(c, [...tags, ...this.#variantTags(resource)]);
+      const stored = await store.get<StoredResponse>(key);
+      if (stored && this.#mayServe(stored, personal)) {
+        respondWith(c, stored, outer);
+        return undefined;
       }
+      if (c.req.method !== "GET") return miss(`method ${c.req.method}`);
+      if (hasDirective(request, "no-store")) return miss("request directive no-store");
+      return miss(await beginWrite(store, key, tags));
+    } catch (error) {
+      this.#report(error, key);
+      return miss("database error");
     }
+  }
 
-    const state = stateOf(c);
-    const requestedAt = Date.now();
-    state.waitingCaches++;
-    await next().finally(() => state.waitingCaches--);
-    // An upgrade response cannot be copied, and a missing response is for Hono to report.
-    if (!c.finalized || c.res.status === 101) return;
+  /** Starts to store the handler's response, or returns the reason not to. */
+  async #offer(c: Context, { key, outer, personal, write }: Miss, requestedAt: number): Promise<string | undefined> {
     const receivedAt = Date.now();
-    addVary(c, this.#vary);
+    const headers = new Headers(c.res.headers);
+    const isPublic = handlerSaysPublic(c, outer);
+    if (c.error) return "handler threw";
+    if (usesSession(c)) return "session used";
+    if (personal && !isPublic) return `request header ${personal}`;
+    const obstacle = this.#obstacleIn(c.res.status, headers) ?? (await this.#applyCacheControl(c, headers));
+    if (obstacle) return obstacle;
+    if (typeof write === "string") return write;
 
-    const headers = await this.#applyCacheControl(c);
-    if (write && headers) {
-      const at = receivedAt - initialAge(headers, requestedAt, receivedAt);
-      const lifetime = freshnessLifetime(headers, receivedAt);
-      expiresAt = lifetime === undefined ? receivedAt + this.#ttl : at + lifetime;
-      if (expiresAt > receivedAt) {
-        // Headers from earlier middleware, such as a request ID or CORS, belong to this request only. So does its quota.
-        const own = [...endToEnd(headers)].filter(([name, value]) => outer.get(name) !== value && name !== "ratelimit");
-        const storing = this.#store(c, write, { status: c.res.status, headers: own, at, vary: this.#vary });
-        inBackground(
-          c,
-          storing.catch((error: unknown) => this.#report(error, key)),
-        );
-      }
-    }
-    if (state.isVaryDeferred && state.waitingCaches === 0) addVary(c, ["Cookie"]);
+    const at = receivedAt - initialAge(headers, requestedAt, receivedAt);
+    const lifetime = freshnessLifetime(headers, receivedAt);
+    const expiresAt = lifetime === undefined ? receivedAt + this.#ttl : at + lifetime;
+    if (expiresAt <= receivedAt) return "already stale";
+    // Headers from earlier middleware, such as a request ID or CORS, belong to this request only. So does its quota.
+    const own = [...endToEnd(headers)].filter(([name, value]) => outer.get(name) !== value && name !== "ratelimit");
+    const audience = isPublic ? "everyone" : "anonymous";
+    const head = { status: c.res.status, headers: own, at, vary: this.#vary, audience } as const;
+    inBackground(
+      c,
+      this.#store(c, write, head, expiresAt).catch((error: unknown) => this.#report(error, key)),
+    );
+    return undefined;
   }
 
   /** Removes the responses for the request's URL, as RFC 9111 requires after an unsafe method succeeds. */
@@ -167,14 +248,15 @@ class ResponseCache {
   }
 
   /** A generated key is paired with the origin, so it cannot equal a URL or another origin's key. */
-  async #resourceOf(c: Context): Promise<string | string[]> {
+  async #resourceOf(c: Context): Promise<unknown> {
     const { keyGenerator } = this.#options;
-    if (!keyGenerator) return c.req.url;
     const { protocol, host } = new URL(c.req.url);
-    return [`${protocol}//${host}`, await keyGenerator(c)];
+    const resource = keyGenerator ? [`${protocol}//${host}`, await keyGenerator(c)] : c.req.url;
+    const hosts = forwardedHosts(c);
+    return hosts.length > 0 ? [hosts, resource] : resource;
   }
 
-  /** An absent header is "" and an empty one is null, which keeps the usual keys the same as in 05911d7. */
+  /** An absent header is "" and an empty one is null. Other releases invalidate the same keys during a rollout. */
   #keyOf(c: Context, resource: unknown): string {
     const values = this.#vary.map((name) => c.req.raw.headers.get(name));
     return JSON.stringify([resource, ...values.map((value) => (value === "" ? null : (value ?? "")))]);
@@ -185,56 +267,49 @@ class ResponseCache {
     return this.#vary.length > 0 ? [JSON.stringify([resource])] : [];
   }
 
-  #isValid(c: Context, stored: StoredResponse): boolean {
-    if (stored.vary) return stored.vary.join() === this.#vary.join();
-    // 05911d7 also stored bodies that read the session while streaming. Its entries are safe only if no session can
-    // reach the handler: none is open, and no middleware follows. Middleware is a function that also takes `next`.
-    // Hono 5 does not list the routes, so there they are all misses.
-    const following = c.req.matchedRoutes?.[c.req.routeIndex + 1];
-    if (stateOf(c).sessions.length > 0 || !following || following.handler.length > 1) return false;
-    const headers = new Headers(stored.headers);
-    const age = initialAge(headers, stored.at, stored.at) + Date.now() - stored.at;
-    return (
-      this.#vary.every((name) => listOf(headers.get("Vary")).includes(name)) &&
-      this.#isShareable(stored.status, headers) &&
-      age < (freshnessLifetime(headers, stored.at) ?? Infinity)
-    );
+  #mayServe({ vary, audience }: StoredResponse, personal: string | undefined): boolean {
+    const isAddressed = audience === "everyone" || (audience === "anonymous" && !personal);
+    return isAddressed && vary.join() === this.#vary.join();
   }
 
-  /** Whether the status and headers allow the response to be served for other requests with the same key. */
-  #isShareable(status: number, headers: Headers): boolean {
+  /** Returns the status or header that forbids serving the response for other requests with the same key, if any. */
+  #obstacleIn(status: number, headers: Headers): string | undefined {
     const { cacheableStatusCodes = [200] } = this.#options;
+    if (!cacheableStatusCodes.includes(status) || NEVER_CACHED.includes(status)) return `status ${status}`;
+    if (headers.has("Set-Cookie")) return "response header set-cookie";
+    const directive = ["private", "no-store", "no-cache"].find((name) => hasDirective(headers, name));
+    if (directive) return `response directive ${directive}`;
+    if (/^text\/event-stream/i.test(headers.get("Content-Type") ?? "")) return "event stream";
     const varies = [...listOf(headers.get("Vary")), ...(headers.has("Content-Encoding") ? ["accept-encoding"] : [])];
-    return (
-      cacheableStatusCodes.includes(status) &&
-      !NEVER_CACHED.includes(status) &&
-      !headers.has("Set-Cookie") &&
-      !hasDirective(headers, "private", "no-store", "no-cache") &&
-      !/^text\/event-stream/i.test(headers.get("Content-Type") ?? "") &&
-      varies.every((name) => this.#vary.includes(name)) &&
-      freshnessLifetime(headers, Date.now()) !== 0
-    );
+    const unkeyed = varies.find((name) => !this.#vary.includes(name));
+    if (unkeyed) return `response varies by ${unkeyed}`;
+    return freshnessLifetime(headers, Date.now()) === 0 ? "already stale" : undefined;
   }
 
-  /** Applies the `cacheControl` option. Returns the headers to store, or undefined if the response is not cacheable. */
-  async #applyCacheControl(c: Context): Promise<Headers | undefined> {
+  /** Applies the `cacheControl` option to the response and the `headers` to store. Returns the obstacle that it adds. */
+  async #applyCacheControl(c: Context, headers: Headers): Promise<string | undefined> {
     const { cacheControl } = this.#options;
-    const headers = new Headers(c.res.headers);
-    if (c.error || usesSession(c) || !this.#isShareable(c.res.status, headers)) return undefined;
-    if (!cacheControl || headers.has("Cache-Control")) return headers;
+    if (!cacheControl || headers.has("Cache-Control")) return undefined;
     headers.set("Cache-Control", cacheControl);
+    const state = stateOf(c);
+    state.hasDefaultControl = true;
     // A stream may yet use the session, so only its stored copy gets the header.
-    const mayUseSession = stateOf(c).sessions.length > 0 && ((await isStreaming(c)) || usesSession(c));
+    const mayUseSession = state.sessions.length > 0 && ((await isStreaming(c)) || usesSession(c));
     if (!mayUseSession) editableHeaders(c).set("Cache-Control", cacheControl);
-    return this.#isShareable(c.res.status, headers) ? headers : undefined;
+    return this.#obstacleIn(c.res.status, headers);
   }
 
-  async #store(c: Context, write: Writer, head: Omit<StoredResponse, "body" | "isBytes">): Promise<void> {
+  async #store(
+    c: Context,
+    write: Writer,
+    head: Omit<StoredResponse, "body" | "isBytes">,
+    expiresAt: number,
+  ): Promise<void> {
     const chunks = await copyBody(c, this.#maxBytes, MAX_STREAM_MS);
     // A streaming handler can use the session until its body ends, and may end it early if the client has left.
     if (!chunks || usesSession(c) || c.req.raw.signal?.aborted) return;
     const body = encodeBody(chunks, new Headers(head.headers));
-    if (body) await write({ ...head, ...body });
+    if (body) await write({ ...head, ...body }, expiresAt);
   }
 
   #report(error: unknown, key: string): void {
@@ -247,8 +322,10 @@ class ResponseCache {
 }
 
 /**
- * Caches responses to GET requests, as a shared HTTP cache does. A response is not cached if the request has
- * `Authorization` or uses a session, if it sets a cookie, or if it is `private`, `no-store` or `no-cache`.
+ * Caches responses to GET requests, as a shared HTTP cache does. A request that may identify its visitor, by a cookie or
+ * a header such as `X-API-Key`, bypasses the cache unless `vary` names that header or the handler responds with
+ * `Cache-Control: public`. A response is never cached if the request has `Authorization` or uses a session, if it sets a
+ * cookie, or if it is `private`, `no-store` or `no-cache`. The `Cache-Status` header names the cause.
  *
  * @example
  * app.use("/posts/*", cache(db, { ttl: "5m" }));
@@ -259,8 +336,7 @@ export function cache(db: Database, options: ResponseCacheOptions = {}): Middlew
 
   return async function cache(c, next) {
     const { method } = c.req;
-    if ((method === "GET" || method === "HEAD") && !c.req.raw.headers.has("Authorization"))
-      return responses.serve(c, next);
+    if (method === "GET" || method === "HEAD") return responses.serve(c, next);
     await next();
     if (!SAFE_METHODS.includes(method) && c.finalized && c.res.status < 400) await responses.invalidate(c);
   };

@@ -19,11 +19,13 @@ export interface RequestState {
   /** The decisions of all `rateLimit()` middleware so far. */
   admissions?: Admission[];
   /** The sessions of all middleware so far. `c.var.session` is only the last of them. */
-  readonly sessions: { session: Session; db: Database; settings: string }[];
+  readonly sessions: { session: Session; cookie: string; db: Database; settings: string }[];
   /** The number of `cache()` middleware that are waiting for the response. */
   waitingCaches: number;
   /** Whether `session()` has left it to `cache()` to add `Vary: Cookie`. */
   isVaryDeferred: boolean;
+  /** Whether the response's `Cache-Control` may come from the option of an inner `cache()`, not from the handler. */
+  hasDefaultControl?: boolean;
 }
 
 /** A registered symbol, because an application may load both the ES module and the CommonJS copy of the package. */

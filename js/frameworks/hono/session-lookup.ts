@@ -19,22 +19,10 @@ export interface Lookup {
   readonly failure?: { readonly error: unknown };
 }
 
-/** Returns the distinct values of the cookie that have the form of a session ID. */
-export function sessionIdsIn(header: string, cookie: string): string[] {
-  const pairs = header.split(";").map((pair) => pair.trim().split("="));
-  const values = pairs.flatMap(([name, value = ""]) =>
-    name === cookie && /^[\da-f-]{36}$/.test(value) ? [value] : [],
-  );
-  return [...new Set(values)];
-}
-
 /** Never rejects, so that routes which do not use the session work without the database. */
 export async function lookUp(store: SessionStore, ids: readonly string[]): Promise<Lookup> {
   const request = { ids, startedAt: Date.now() };
-  if (ids.length > MAX_IDS) {
-    warnOnce(`a request has more than ${MAX_IDS} different session cookies. Such requests are treated as guests`);
-    return { ...request, ambiguous: ids };
-  }
+  if (ids.length > MAX_IDS) return { ...request, ambiguous: ids };
   try {
     const loaded = await Promise.all(ids.map(async (id) => ({ id, ...(await store.load(id)) })));
     const live = loaded.flatMap(({ id, fields, ttl }) => (fields ? [{ id, fields, ttl }] : []));

@@ -8,7 +8,8 @@ import { beforeBodyEnds, isStreaming } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
 import { isPublic, makePrivate } from "./http-caching.js";
-import { lookUp, sessionIdsIn } from "./session-lookup.js";
+import { sessionIdsIn } from "./session-id.js";
+import { lookUp } from "./session-lookup.js";
 import { SessionStore } from "./session-store.js";
 import { Session } from "./session.js";
 
@@ -147,7 +148,7 @@ export function session(db: Database, options: SessionOptions = {}): MiddlewareH
     const store = new SessionStore(asyncClientOf(clientOf(c)), prefix, ttl, timeout);
     const lookup = await lookUp(store, sessionIdsIn(c.req.header("Cookie") ?? "", cookie));
     const current = new Session(store, lookup);
-    sessions.push({ session: current, db, settings });
+    sessions.push({ session: current, cookie, db, settings });
     c.set("session", current);
     await next();
     // Hono reports a missing response, unless reading c.res and replacing it hides the mistake.

@@ -1,4 +1,4 @@
-// Stores sessions. Each is a hash with a TTL, whose fields hold JSON. Every transaction involves one key and
+// Stores sessions. Each is a hash with a TTL, with a field for each value. Every transaction involves one key and
 // needs neither WATCH nor, except on Redis 6, Lua. So it works on clusters and the slim engine, and opens no connection.
 //
 // Fields whose names start with a NUL character are bookkeeping:
@@ -14,10 +14,10 @@ import { traitsOf } from "../../client/backend.js";
 import type { AsyncClient } from "../../index.js";
 import { timeoutException } from "../../timing/timeouts.js";
 
-/** The JSON of each value. */
+/** The encoding of each value. */
 export type Fields = ReadonlyMap<string, string>;
 
-/** New JSON for each changed value, or undefined to delete it. */
+/** The new encoding of each changed value, or undefined to delete it. */
 export type Changes = ReadonlyMap<string, string | undefined>;
 
 type Hash = Record<string, string>;

@@ -1,14 +1,21 @@
 // One request's view of a session, and the writes that follow from its changes.
 import { warnOnce } from "../../errors/options.js";
+import { createId } from "./session-id.js";
 import type { Lookup } from "./session-lookup.js";
 import { changesBetween, type Fields, RESERVED, type SessionStore } from "./session-store.js";
+import { fromField, toField } from "./session-values.js";
 
 const NONE: Fields = new Map();
 
 const warnEnded = () =>
   warnOnce("changes to a session were discarded because it expired, or another request destroyed or regenerated it");
 
-/** A visitor's session. Values are stored as JSON, and may be changed in place. */
+const cookieError = () =>
+  new Error(
+    "This change to the session needs a new cookie, which the response can no longer set. Create or regenerate the session before returning the response, and not in a WebSocket upgrade",
+  );
+
+/** A visitor's session. Values keep their types as in `typed()`, and may be changed in place. */
 export class Session {
   /** Whether the request has read or changed the session, which makes the response specific to this visitor. */
   isUsed = false;
@@ -26,6 +33,10 @@ export class Session {
   #hasRead = false;
   #mustDestroy = false;
   #isRegenerated = false;
+  /** Whether the first save has begun, which determines the response's cookie. */
+  #isCookieFinal = false;
+  /** Once the cookie is final, whether it has an ID under which later changes can be stored. */
+  #hasCookie = false;
 
   /** @internal */
   constructor(store: SessionStore, lookup: Lookup) {
@@ -34,14 +45,14 @@ export class Session {
     // An ID without a session is never adopted, because an attacker may have chosen it.
     this.#saved = lookup.session;
     this.#id = this.#saved?.id;
-    this.#values = new Map([...(this.#saved?.fields ?? NONE)].map(([name, json]) => [name, JSON.parse(json)]));
+    this.#values = new Map([...(this.#saved?.fields ?? NONE)].map(([name, text]) => [name, fromField(text)]));
   }
 
   /** The session ID. Keep it secret: anyone who knows it can act as the visitor. */
   get id(): string {
     this.#use();
     this.#hasRead ||= this.#id !== undefined && this.#id === this.#lookup.session?.id;
-    return (this.#id ??= crypto.randomUUID());
+    return (this.#id ??= createId());
   }
 
   /** Returns a value, or `undefined` if there is none. */
@@ -51,10 +62,18 @@ export class Session {
     return this.#values.get(name) as T | undefined;
   }
 
-  /** Sets a value. `undefined` deletes it. */
+  /**
+   * Sets a value. `undefined` deletes it. Throws if the value cannot be restored, as for a Promise, or if it would start
+   * a session after the response's headers were sent.
+   */
   set(name: string, value: unknown): void {
     this.#use();
     if (String(name).startsWith(RESERVED)) throw new RangeError("a session value's name cannot start with \\0");
+    if (value !== undefined) {
+      if (this.#isCookieFinal && !this.#hasCookie) throw cookieError();
+      // An unsupported value fails here, where the stack trace shows the caller.
+      toField(value);
+    }
     this.#assigned.add(name);
     this.#values.set(name, value);
   }
@@ -63,18 +82,27 @@ export class Session {
     this.set(name, undefined);
   }
 
-  /** Moves the session to a new ID. Call it when a visitor signs in, to prevent session fixation. */
+  /**
+   * Moves the session to a new ID. Call it when a visitor signs in, to prevent session fixation. Throws after the
+   * response's headers were sent.
+   */
   regenerate(): void {
-    this.#use();
-    this.#id = undefined;
-    this.#isRegenerated = true;
+    if (this.#isCookieFinal) throw cookieError();
+    this.#dropId();
   }
 
   /** Ends the session, to sign the visitor out. A later `set()` starts a new one. */
   destroy(): void {
-    this.regenerate();
+    this.#dropId();
     this.#values.clear();
     this.#mustDestroy = true;
+  }
+
+  #dropId(): void {
+    this.#use();
+    this.#id = undefined;
+    this.#isRegenerated = true;
+    this.#hasCookie = false;
   }
 
   #use(): void {
@@ -95,12 +123,18 @@ export class Session {
   async save({ canSetCookie = false, renew = false } = {}): Promise<string | undefined> {
     // The handler may still be running, so everything is read before the first await.
     const fields = new Map<string, string>();
-    for (const [name, value] of this.#values) {
-      const json = JSON.stringify(value) as string | undefined;
-      if (json !== undefined) fields.set(name, json);
-    }
+    for (const [name, value] of this.#values) if (value !== undefined) fields.set(name, toField(value));
     const saved = this.#saved;
-    if (saved && saved.id === this.#id) return this.#update(saved, fields, renew);
+    const isUnmoved = saved !== undefined && saved.id === this.#id;
+    // A session that was empty before moves like any other, because ending it would undo a concurrent sign-in.
+    const isKept = fields.size > 0 || (saved?.fields.size === 0 && !this.#mustDestroy);
+    if (!this.#isCookieFinal) this.#hasCookie = isUnmoved || (isKept && canSetCookie);
+    this.#isCookieFinal = true;
+    if (isUnmoved) return this.#update(saved, fields, renew);
+    if (fields.size > 0 && !this.#hasCookie) {
+      if (this.#mustDestroy) await this.#replace(undefined, NONE);
+      throw cookieError();
+    }
     const { ids, ambiguous = [], justMoved = [] } = this.#lookup;
     if (justMoved.length > 0 && !this.#isRegenerated) {
       // The cookie of a new session would replace the one from the sign-in.
@@ -108,13 +142,9 @@ export class Session {
       return undefined;
     }
 
-    // A session that was empty before moves like any other, because ending it would undo a concurrent sign-in.
-    const isKept = fields.size > 0 || (saved?.fields.size === 0 && !this.#mustDestroy);
-    const id = isKept && canSetCookie ? (this.#id ??= crypto.randomUUID()) : undefined;
-    if (fields.size > 0 && !canSetCookie)
-      warnOnce(
-        "changes to a session were discarded because they need a new cookie, and the response headers were already sent. Create or regenerate the session before returning the response",
-      );
+    const id = isKept && canSetCookie ? (this.#id ??= createId()) : undefined;
+    // The first save found that the session had ended, and a stream has changed it since.
+    if (fields.size > 0 && !id) warnEnded();
     if (this.#mustDestroy || (saved && !isKept)) return this.#replace(id, fields);
     if (!id) return undefined;
     if (!saved && !this.#isRegenerated) return this.#createForGuest(id, fields);

@@ -11,8 +11,13 @@ export interface StoredResponse {
   isBytes: boolean;
   /** The time at which its age was zero. */
   at: number;
-  /** The names of the request headers whose values are in the key. Entries of 05911d7 lack this. */
-  vary?: readonly string[];
+  /** The names of the request headers whose values are in the key. */
+  vary: readonly string[];
+  /**
+   * Who may receive it: everyone if the handler said `public`, or else only requests without personal headers. An entry
+   * without this field may hold a visitor's data, and is a miss.
+   */
+  audience?: "everyone" | "anonymous";
 }
 
 /** Headers that describe the body, which a 304 response omits. */
@@ -39,11 +44,7 @@ export function responseFrom(stored: StoredResponse, request: Headers, outer: He
   const { status, body, isBytes, at } = stored;
   const headers = endToEnd(stored.headers);
   const storedNames = new Set(headers.keys());
-  for (const [name, value] of outer) {
-    // Entries of 05911d7 include the headers that earlier middleware set for another request.
-    if (!stored.vary && storedNames.delete(name)) headers.delete(name);
-    if (name === "vary" || !storedNames.has(name)) headers.append(name, value);
-  }
+  for (const [name, value] of outer) if (name === "vary" || !storedNames.has(name)) headers.append(name, value);
   if (headers.has("Set-Cookie")) makePrivate(headers);
   if (!headers.has("Date")) headers.set("Date", new Date(at).toUTCString());
   headers.set("Age", String(Math.max(Math.floor((Date.now() - at) / 1000), 0)));

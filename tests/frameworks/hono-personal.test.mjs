@@ -1,0 +1,173 @@
+// The response cache of cachelet/hono never gives one visitor's response to another, and still serves anonymous requests.
+import assert from "node:assert/strict";
+import { after, beforeEach, test } from "node:test";
+import { open } from "cachelet";
+import { cache, session } from "cachelet/hono";
+import { Hono } from "hono";
+import { createGate, send } from "./hono-requests.mjs";
+
+const db = await open();
+after(() => db.close());
+beforeEach(() => void db.flushall());
+
+const PUBLIC = { "Cache-Control": "public, max-age=600" };
+const HIT = "Cachelet; hit";
+const MISS = "Cachelet; fwd=miss";
+const bypassFor = (header) => `Cachelet; fwd=bypass; detail="request header ${header}"`;
+const statusOf = async (...args) => (await send(...args)).headers["cache-status"];
+
+/** An application whose response is the number of times that its handler has run. */
+function counting(middleware, headers = {}) {
+  let runs = 0;
+  return new Hono().use(...middleware).get("/", (c) => c.text(String(++runs), 200, headers));
+}
+
+async function textsOf(app, ...requests) {
+  const texts = [];
+  for (const headers of requests) texts.push((await send(app, "/", headers)).text);
+  return texts.join(" ");
+}
+
+const signIn = async () =>
+  (
+    await send(
+      new Hono().get("/", session(db), (c) => (c.var.session.set("user", "ada"), c.text(""))),
+      "/",
+    )
+  ).cookie;
+
+test("a request with an unlisted header is neither stored nor served, and Cache-Status names the header", async () => {
+  const names = `cookie x-api-key authorization proxy-authorization x-tenant x-forwarded-user x-forwarded-client-cert
+    cf-access-jwt-assertion cf-access-authenticated-user-email sec-token sec-ch-user x-amzn-oidc-identity
+    x-vercel-protection-bypass accept-token`.split(/\s+/);
+  for (const name of names) {
+    db.flushall();
+    const app = counting([cache(db)], { "Cache-Control": "s-maxage=600" });
+    const [ada, bob] = [{ [name]: "user=ada" }, { [name]: "user=bob" }];
+    assert.equal(await textsOf(app, ada, bob, {}, ada, {}), "1 2 3 4 3", name);
+    assert.equal(await statusOf(app, "/", ada), bypassFor(name));
+  }
+});
+
+test("HEAD, conditional requests and generated keys do not admit a personal request", async () => {
+  const app = counting([cache(db, { keyGenerator: (c) => c.req.path })], { ETag: '"a"' });
+  const ada = { "x-api-key": "ada" };
+  await send(app, "/");
+  assert.equal(await statusOf(app, "/", ada, { method: "HEAD" }), bypassFor("x-api-key"));
+  assert.equal((await send(app, "/", { ...ada, "if-none-match": '"a"' })).status, 200);
+  assert.equal(await statusOf(app, "/", { "if-none-match": '"a"' }), HIT);
+});
+
+test("overlapping requests each get their own response", async () => {
+  const gate = createGate();
+  const app = new Hono().get(
+    "/",
+    cache(db),
+    async (c) => (await gate.pass(), c.text(c.req.header("X-User") ?? "guest")),
+  );
+  const responses = Promise.all([
+    textsOf(app, { "x-user": "ada" }),
+    textsOf(app, {}),
+    textsOf(app, { "x-user": "bob" }),
+  ]);
+  await gate.reached;
+  gate.open();
+  assert.deepEqual([await responses, await textsOf(app, {})], [["ada", "guest", "bob"], "guest"]);
+});
+
+test("vary gives each value of a personal header its own entry, and admits no other header", async () => {
+  for (const name of ["X-API-Key", "Cookie"]) {
+    db.flushall();
+    const app = counting([cache(db, { vary: name })]);
+    const [ada, bob] = [{ [name]: "user=ada" }, { [name]: "user=bob" }];
+    assert.equal(await textsOf(app, ada, bob, ada, bob, {}, { ...ada, "x-tenant": "a" }), "1 2 1 2 3 4");
+  }
+});
+
+test("the handler's public shares a response with every request except one with Authorization", async () => {
+  const app = counting([cache(db)], PUBLIC);
+  assert.equal(await statusOf(app, "/", { cookie: "user=ada" }), MISS);
+  assert.equal(await textsOf(app, { "x-api-key": "bob" }, {}, { authorization: "Bearer a" }), "1 1 2");
+});
+
+test("public from cacheControl or from earlier middleware is not the handler's", async () => {
+  const cacheControl = PUBLIC["Cache-Control"];
+  const inner = cache(db, { cacheControl, prefix: "inner:" });
+  const ada = { cookie: "user=ada" };
+  for (const middleware of [
+    [cache(db, { cacheControl })],
+    [cache(db), inner],
+    [(c, next) => (c.header("Cache-Control", cacheControl), next()), cache(db)],
+  ]) {
+    db.flushall();
+    assert.equal(await textsOf(counting(middleware), ada, {}, ada, {}), "1 2 3 2");
+  }
+  db.flushall();
+  assert.equal((await send(counting([inner]), "/", ada)).headers["cache-control"], undefined);
+  await send(counting([inner]), "/");
+  const nested = counting([cache(db), inner]);
+  assert.deepEqual([await statusOf(nested, "/"), await textsOf(nested, ada)], [`${HIT}, ${MISS}`, "1"]);
+  assert.match(await statusOf(nested, "/", ada), /request header cookie"$/);
+});
+
+test("an unused session still hits, wherever session() is registered", async () => {
+  const cookie = await signIn();
+  for (const middleware of [[session(db), cache(db)], [cache(db), session(db)], [cache(db)]]) {
+    db.flushall();
+    assert.equal(
+      await textsOf(counting(middleware), { cookie }, {}, { cookie }, { cookie: `${cookie}; a=1` }),
+      "1 1 1 2",
+    );
+  }
+});
+
+test("an application's own cookie is personal, even if it is called session and holds a UUID", async () => {
+  const own = () => ({ cookie: `session=${crypto.randomUUID()}` });
+  assert.equal(await textsOf(counting([cache(db)]), own(), own()), "1 2");
+  assert.equal(await textsOf(counting([session(db, { cookie: "cart" }), cache(db)]), own(), own()), "1 2");
+  const app = counting([session(db), cache(db)]);
+  assert.equal(await textsOf(app, own(), own(), { cookie: "session=ada" }, { cookie: "ada" }), "1 1 2 3");
+});
+
+test("requests of common clients and CDNs hit", async () => {
+  const sources = {
+    curl: "host user-agent accept",
+    fetch: "host connection accept accept-language sec-fetch-mode user-agent accept-encoding",
+    Chrome: `sec-ch-ua sec-ch-ua-mobile sec-ch-ua-platform upgrade-insecure-requests sec-fetch-site sec-fetch-user
+      sec-fetch-dest sec-fetch-storage-access sec-purpose priority referer origin cache-control pragma`,
+    Firefox: "dnt sec-gpc te alt-used",
+    Cloudflare: "cf-connecting-ip cf-ipcountry cf-ray cf-visitor cdn-loop x-forwarded-for x-forwarded-proto x-real-ip",
+    CloudFront: "via x-amz-cf-id x-amzn-trace-id x-forwarded-port cloudfront-viewer-country",
+    Fastly: "fastly-client-ip fastly-ff fastly-ssl x-timer x-varnish x-forwarded-server",
+    Vercel: "forwarded x-vercel-id x-vercel-ip-country x-vercel-proxy-signature x-vercel-oidc-token",
+    Netlify: "traceparent x-country x-nf-client-connection-ip x-nf-request-id",
+  };
+  const app = counting([cache(db)]);
+  await send(app, "/");
+  for (const [source, names] of Object.entries(sources)) {
+    const headers = Object.fromEntries(names.split(/\s+/).map((name) => [name, "1"]));
+    assert.equal(await statusOf(app, "/", headers), HIT, source);
+  }
+});
+
+test("sites behind one proxy do not share responses", async () => {
+  for (const via of [(host) => ({ "x-forwarded-host": host }), (host) => ({ forwarded: `for=a;host="${host}"` })]) {
+    db.flushall();
+    const app = counting([cache(db)]).post("/", (c) => c.text(""));
+    assert.equal(await textsOf(app, via("a.test"), via("b.test"), {}, via("a.test"), via("localhost")), "1 2 3 1 3");
+    await send(app, "/", via("a.test"), { method: "POST" });
+    assert.equal(await textsOf(app, via("a.test"), via("b.test")), "4 2");
+  }
+});
+
+test("Cache-Status names the header that keeps a response out of the cache", async () => {
+  const causes = {
+    "response header set-cookie": { "Set-Cookie": "a=1" },
+    "response directive private": { "Cache-Control": "private" },
+    "response varies by user-agent": { Vary: "User-Agent" },
+    "already stale": { "Cache-Control": "max-age=0" },
+  };
+  for (const [cause, headers] of Object.entries(causes))
+    assert.equal(await statusOf(counting([cache(db)], headers), "/"), `${MISS}; detail="${cause}"`);
+  assert.equal(await statusOf(counting([cache(db)], { "Cache-Status": "CDN; hit" }), "/"), `CDN; hit, ${MISS}`);
+});
