@@ -1,4 +1,4 @@
-// A typical Hono application, which hono.test.mjs runs in Node and in a Worker.
+// A typical Hono application, which hono.test.mjs runs in Node, in Deno and in a Worker.
 
 /** Creates the application. `db` is a database, or a function that returns one for a request. */
 export function appOf({ Hono, stream, cache, session, createCache }, db) {

@@ -1,6 +1,8 @@
-// Tests cachelet/hono with the published Hono, on an in-process database, a remote server and a Durable Object in
-// workerd.
+// Tests cachelet/hono with the published Hono, on an in-process database, a remote server, a Durable Object in
+// workerd, and in Deno.
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { Hono } from "hono";
@@ -64,6 +66,15 @@ before(async () => {
     durableObjects: { CACHE: "Cache" },
   });
   places["a Durable Object"] = (path, init) => miniflare.dispatchFetch(`http://localhost${path}`, init);
+  const deno = spawn(
+    process.env.CACHELET_DENO ?? "node_modules/.bin/deno",
+    ["run", "-A", "--no-lock", "--unstable-no-legacy-abort", "tests/frameworks/hono-deno.mjs"],
+    { stdio: ["ignore", "pipe", "inherit"] },
+  );
+  closing.push(() => deno.kill());
+  const exited = once(deno, "exit").then(([code]) => assert.fail(`Deno exited with ${code}`));
+  const [port] = await Promise.race([once(deno.stdout, "data"), exited]);
+  places.Deno = (path, init) => fetch(`http://127.0.0.1:${Number(port)}${path}`, init);
   closing.push(
     () => db.close(),
     () => remote.close(),
@@ -77,7 +88,7 @@ after(async () => {
 
 const cookieOf = (response) => response.headers.get("set-cookie")?.split(";")[0];
 
-for (const place of ["a database of the process", "a server", "a Durable Object"]) {
+for (const place of ["a database of the process", "a server", "a Durable Object", "Deno"]) {
   const ask = (path, init) => places[place](path, init);
   const text = async (path, init) => (await ask(path, init)).text();
   const post = (path, cookie) => ask(path, { method: "POST", headers: cookie ? { cookie } : {} });
