@@ -100,7 +100,9 @@ function forEachClass(pattern: RegExp, visit: (Class: Class, path: string) => vo
     visit(Class, path);
   };
   for (const file of Object.values(require.cache)) report(file);
-  if (canMockFiles()) return onJestLoad((filename, exports) => report({ filename, exports } as LoadedFile));
+  // A project that has left Jest may still define a global of that name.
+  if (canMockFiles() && !usesNodeLoader())
+    return onJestLoad((filename, exports) => report({ filename, exports } as LoadedFile));
   if (!Object.hasOwn(Module.prototype, "load")) return;
   wrapMethod(Module.prototype, "load", (file: LoadedFile, load, args) => {
     const result = load(...args);

@@ -23,7 +23,7 @@ const FILES = {
 };
 
 /** Yarn's Plug'n'Play has no node_modules directories in which to find the copies. */
-export const canMockFiles = (): boolean => typeof jest === "object" && !process.versions.pnp;
+export const canMockFiles = (): boolean => typeof jest === "object" && "requireActual" in jest && !process.versions.pnp;
 
 /** The directories of the packages in a node_modules directory, with symbolic links resolved. */
 function packagesIn(directory: string): string[] {
