@@ -5,20 +5,22 @@
 // - Every `redis` block is a redis-cli transcript from an empty database, and its replies are compared.
 // - Relative links resolve. Those of a shipped page resolve inside the package.
 // To run one page's examples: node --test-name-pattern=docs/cache.md tests/packaging/docs.test.mjs
+// To run another revision's examples, set CACHELET_MANUAL: see manual.mjs.
 // needs: chromium
 import { strict as assert } from "node:assert";
 import { execFileSync, execSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "node:test";
 import { parseTranscripts } from "../../scripts/docs/markdown.mjs";
 import { MOVED, WHOLE_PAGE } from "../../scripts/docs/redirects.mjs";
-import { filesBelow, root } from "../../scripts/shell.mjs";
+import { root } from "../../scripts/shell.mjs";
 import { installed } from "../js/package.mjs";
 import { parseExamples } from "./doc-examples.mjs";
 import { brokenLinks } from "./doc-links.mjs";
 import { deno, runExample, runners } from "./doc-runners.mjs";
 import { runTranscript } from "./doc-transcripts.mjs";
+import { listManual, readManual, revision } from "./manual.mjs";
 
 const work = mkdtempSync(join(installed(), "docs-"));
 process.once("exit", () => rmSync(work, { recursive: true, force: true }));
@@ -26,14 +28,12 @@ process.once("exit", () => rmSync(work, { recursive: true, force: true }));
 // installed() is cached by the contents of dist/, so its copy of the docs can be out of date.
 const packOutput = execSync("npm pack --dry-run --json --ignore-scripts --foreground-scripts=false", { cwd: root });
 const shipped = Object.values(JSON.parse(packOutput))[0].files.map(({ path }) => path);
-for (const path of shipped)
-  if (path.startsWith("examples/recipes/")) cpSync(join(root, path), join(work, "recipes", basename(path)));
 
-const read = (path) => readFileSync(join(root, path), "utf8");
-const manual = [
-  "README.md",
-  ...filesBelow(join(root, "docs"), (file) => file.endsWith(".md")).map((file) => `docs/${file}`),
-];
+mkdirSync(join(work, "recipes"));
+for (const path of listManual("examples/recipes").filter((recipe) => revision || shipped.includes(recipe)))
+  writeFileSync(join(work, "recipes", basename(path)), readManual(path));
+
+const manual = ["README.md", ...listManual("docs").filter((path) => path.endsWith(".md"))];
 const repositoryPages = [
   "CONTRIBUTING.md",
   "examples/README.md",
@@ -66,6 +66,7 @@ writeFileSync(join(work, "deno.d.ts"), denoTypes.replace(/^\/\/\/ <reference .*/
 
 /** Starts the compiler once for each runtime, because it spends most of its time loading declarations. */
 function assertCompiles(examples) {
+  const errors = [];
   for (const [runtime, options] of Object.entries(RUNTIME_OPTIONS)) {
     const files = [];
     for (const { page, line, language, code } of examples.filter((example) => example.runtime === runtime)) {
@@ -92,34 +93,41 @@ function assertCompiles(examples) {
     writeFileSync(join(work, "tsconfig.json"), JSON.stringify({ compilerOptions, files: [...files, "untyped.d.ts"] }));
     const tsc = join(root, "node_modules/typescript/bin/tsc");
     const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: work, encoding: "utf8" });
-    assert.equal(status, 0, stdout);
+    if (status !== 0) errors.push(`${runtime}: tsc exited with ${status}\n${stdout}`);
   }
+  assert.ok(errors.length === 0, errors.join("\n"));
 }
 
 const run = (example) => runExample(example, work);
 
-const pages = [...manual, ...repositoryPages];
+const pages = revision ? manual : [...manual, ...repositoryPages];
+
+/** Defines a test of this checkout's pages, which says nothing about another revision's programs. */
+const testCheckout = revision ? () => {} : test;
 
 test("the examples compile under strict", () => {
-  assertCompiles(pages.flatMap((page) => parseExamples(read(page)).examples.map((example) => ({ ...example, page }))));
+  assertCompiles(
+    pages.flatMap((page) => parseExamples(readManual(page)).examples.map((example) => ({ ...example, page }))),
+  );
 });
 
 for (const page of pages) {
-  const { examples, unchecked } = parseExamples(read(page));
+  const markdown = readManual(page);
+  const { examples, unchecked } = parseExamples(markdown);
   const exists = (path) => (manual.includes(page) ? shipped.includes(path) : existsSync(join(root, path)));
-  test(`${page}: links resolve`, () => {
+  testCheckout(`${page}: links resolve`, () => {
     assert.ok(exists(page), `${page} is not in the package`);
-    assert.deepEqual(brokenLinks(page, { exists, read }), []);
+    assert.deepEqual(brokenLinks(page, { exists, read: readManual }), []);
   });
-  test(`${page}: results are written as "expression; // => value"`, () => assert.deepEqual(unchecked, []));
+  testCheckout(`${page}: results are written as "expression; // => value"`, () => assert.deepEqual(unchecked, []));
   for (const example of examples) test(`${page}:${example.line} runs`, () => run(example));
-  for (const transcript of parseTranscripts(read(page)))
+  for (const transcript of parseTranscripts(markdown))
     test(`${page}:${transcript.line} has the replies of its transcript`, () => runTranscript(transcript));
 }
 
-test("each redirect of the site leads from an address that is gone to one that exists", () => {
+testCheckout("each redirect of the site leads from an address that is gone to one that exists", () => {
   const resolves = (link) => {
-    const readPage = (path) => (path === "docs/link.md" ? `[link](${link})` : read(path));
+    const readPage = (path) => (path === "docs/link.md" ? `[link](${link})` : readManual(path));
     return brokenLinks("docs/link.md", { exists: (path) => manual.includes(path), read: readPage }).length === 0;
   };
   for (const [name, targets] of Object.entries(MOVED)) {
@@ -134,7 +142,7 @@ test("each redirect of the site leads from an address that is gone to one that e
 const parseBlock = (code, info = "js") => parseExamples(`\`\`\`${info}\n${code}\n\`\`\`\n`);
 
 test("self-test: the README has examples for every runtime", () => {
-  const runtimes = parseExamples(read("README.md")).examples.map(({ runtime }) => runtime);
+  const runtimes = parseExamples(readManual("README.md")).examples.map(({ runtime }) => runtime);
   assert.deepEqual(new Set(runtimes), new Set(Object.keys(runners)));
 });
 

@@ -9,6 +9,7 @@ import { filesBelow } from "../../../scripts/shell.mjs";
 import { freePort } from "../../js/ports.mjs";
 import { until } from "../../support/wait.mjs";
 import { parseExamples } from "../doc-examples.mjs";
+import { readManual } from "../manual.mjs";
 import { write } from "./open-next-site.mjs";
 import { install, shell } from "./projects.test.mjs";
 
@@ -57,7 +58,7 @@ const FRAMEWORKS = {
   },
 };
 
-const page = readFileSync("docs/frameworks.md", "utf8");
+const page = readManual("docs/frameworks.md");
 const { projects } = parseExamples(page);
 
 /**

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import { parseExamples } from "../doc-examples.mjs";
+import { readManual } from "../manual.mjs";
 import { write } from "./open-next-site.mjs";
 import { served, shell, tarball } from "./projects.test.mjs";
 
@@ -16,7 +17,7 @@ const ADDRESS = "--host 127.0.0.1 --port $CACHELET_PORT --strictPort";
 
 /** @param {string} name */
 function guide(name) {
-  const text = readFileSync(`docs/${name}.md`, "utf8");
+  const text = readManual(`docs/${name}.md`);
   const { examples, projects } = parseExamples(text);
   return { text, projects, worker: examples[0].code, config: /^```jsonc\n([^]*?)^```/m.exec(text)?.[1] };
 }

@@ -10,6 +10,7 @@ import { enginesIn } from "../../support/downloads.mjs";
 import { until } from "../../support/wait.mjs";
 import { bundleWorker, startWorker } from "../../support/workerd.mjs";
 import { parseExamples } from "../doc-examples.mjs";
+import { readManual } from "../manual.mjs";
 import { deno } from "../doc-runners.mjs";
 import { write } from "./open-next-site.mjs";
 import { install, shell } from "./projects.test.mjs";
@@ -19,7 +20,7 @@ const WORKER = `import { CacheletObject, stripPrefix } from "cachelet/durable-ob
 export class State extends CacheletObject {}
 export default { fetch: (request, env) => env.STATE.getByName("main").fetch(stripPrefix("/state", request)) };`;
 
-const { files, commands } = parseExamples(readFileSync("docs/deno.md", "utf8")).projects["deno-function"];
+const { files, commands } = parseExamples(readManual("docs/deno.md")).projects["deno-function"];
 const [bundle, start] = commands.map((command) => command.replace(/^deno /, `"${deno}" `));
 
 const work = realpathSync(mkdtempSync(join(tmpdir(), "cachelet-deno-function-")));

@@ -1,10 +1,11 @@
 // Runs Better Auth in `next dev`, with its Durable Object in the second Worker of docs/open-next.md.
 import assert from "node:assert/strict";
-import { readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePort } from "../../js/ports.mjs";
 import { parseExamples } from "../doc-examples.mjs";
+import { readManual } from "../manual.mjs";
 import { until } from "../../support/wait.mjs";
 import { createSite, nextConfig, write } from "./open-next-site.mjs";
 import { shell } from "./projects.test.mjs";
@@ -20,7 +21,7 @@ const origin = `http://127.0.0.1:${sitePort}`;
 process.env.WRANGLER_REGISTRY_PATH = join(folder, "cache/.registry");
 rmSync(join(folder, "cache"), { recursive: true, force: true });
 write(folder, {
-  ...parseExamples(readFileSync("docs/open-next.md", "utf8")).projects["open-next"].files,
+  ...parseExamples(readManual("docs/open-next.md")).projects["open-next"].files,
   "next.config.mjs": `import { initOpenNextCloudflareForDev } from "@opennextjs/cloudflare";
 initOpenNextCloudflareForDev();
 ${nextConfig()}`,

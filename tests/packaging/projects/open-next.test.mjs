@@ -2,12 +2,13 @@
 // first with cache interception, and then with "use cache" and the read cache.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { createServer } from "node:http";
 import { basename, join } from "node:path";
 import { after, test } from "node:test";
 import { filesBelow } from "../../../scripts/shell.mjs";
 import { parseExamples } from "../doc-examples.mjs";
+import { readManual } from "../manual.mjs";
 import { sleep, until } from "../../support/wait.mjs";
 import { startWorker } from "../../support/workerd.mjs";
 import { buildSite, createSite, nextConfig } from "./open-next-site.mjs";
@@ -39,7 +40,7 @@ ${read}
 async function Data() { await connection(); return <p>{await read()}</p>; }
 export default () => <Suspense><Data /></Suspense>;`;
 
-const documented = parseExamples(readFileSync("docs/open-next.md", "utf8")).projects["open-next"].files;
+const documented = parseExamples(readManual("docs/open-next.md")).projects["open-next"].files;
 
 /** The documented configuration, with a timeout for busy machines. One isolate has `fallbackToBuild`. */
 const configWith = (options) =>
