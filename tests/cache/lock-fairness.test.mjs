@@ -1,20 +1,17 @@
 // withLock(): the order of waiters. Jobs are counted rather than timed.
 // needs: redis-server, redis6-server
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { describe, test } from "node:test";
-import { brotliDecompressSync } from "node:zlib";
 import { withLock } from "cachelet/cache";
 import { connect } from "cachelet/remote";
 import { open } from "cachelet/slim";
 import { referenceServer } from "../../scripts/servers.mjs";
 import { servedRedis } from "../clients/_redis.mjs";
+import { importBuild } from "../js/released/builds.mjs";
 import { sleep, until } from "../support/wait.mjs";
 
 const { redis } = servedRedis();
 const { redis: oldRedis } = servedRedis(await referenceServer("redis6"));
-const source = brotliDecompressSync(readFileSync("tests/released/builds/ac7ca0e9.lock.js.br"));
-const released = await import(`data:text/javascript;base64,${source.toString("base64")}`);
 
 const range = (length) => Array.from({ length }, (_, index) => index);
 
@@ -209,12 +206,17 @@ describe("waiters of withLock()", { concurrency: true, timeout: 90_000 }, () => 
     assert.equal(await withLock(client, "a", () => workers.isBusy).finally(workers.stop), false);
   });
 
-  for (const start of [slim, withPrefixAcl]) {
-    test(`${start.name}: locks of 0.3.0 and current ones exclude each other`, async (t) => {
+  for (const [start, commit] of [
+    [slim, "ac7ca0e9"],
+    [withPrefixAcl, "ac7ca0e9"],
+    [slim, "7b237e98"],
+  ]) {
+    test(`${start.name}: locks of ${commit} and current ones exclude each other`, async (t) => {
+      const released = await importBuild(commit, "lock");
       const clients = await Promise.all(range(6).map(await start(t)));
       const mixed = async (client, ...args) => {
         await (clients.indexOf(client) % 2 ? released.withLock : withLock)(client, ...args);
-        // Nobody reserves the lock for a caller of 0.3.0.
+        // Nobody reserves the lock for a caller of ac7ca0e9.
         await sleep(400);
       };
       const workers = loops(clients, 60, mixed);

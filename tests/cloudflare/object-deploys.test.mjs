@@ -270,7 +270,7 @@ const scenarios = {
 `;
 
 const runners = {};
-for (const commit of ["05911d7", "371eb1d", "d66b8d7", "ac7ca0e9"]) {
+for (const commit of ["05911d7", "371eb1d", "d66b8d7", "ac7ca0e9", "7b237e98"]) {
   writeFileSync(join(directory, `${commit}.mjs`), released(`${commit}.js`));
   const modules = [{ type: "CompiledWasm", path: `wasm/${commit}.wasm`, contents: released(`${commit}.wasm`) }];
   runners[commit] = scenarioRunner("object-deploys", sourceFor(commit), { CACHE: "Cache" }, { modules });

@@ -159,7 +159,7 @@ test("instances of release 371eb1d and current ones read and replace each other'
   assert.deepEqual([await current.incr("n"), await old.incr("n"), await (await fleet.open()).dbsize()], [4, 5, 2]);
 });
 
-for (const release of ["d66b8d7", "ac7ca0e9"]) {
+for (const release of ["d66b8d7", "ac7ca0e9", "7b237e98"]) {
   test(`instances of release ${release} and current ones read each other's logs and snapshots`, async (t) => {
     const fleet = new Fleet(t);
     const builds = [await loadRelease(release), undefined];

@@ -28,22 +28,24 @@ check("d66b8d7: maxstorage in OPFS", () => {
   return callInPage(scenario("d66b8d7", "values-opfs"), "verify", opfs, contents);
 });
 
-check("ac7ca0e9: pages in OPFS", () => {
-  const { opfs, contents } = dump("ac7ca0e9", "pages");
-  return callInPage(scenario("ac7ca0e9", "pages-opfs"), "verify", opfs, contents);
-});
+for (const release of ["ac7ca0e9", "7b237e98"]) {
+  check(`${release}: pages in OPFS`, () => {
+    const { opfs, contents } = dump(release, "pages");
+    return callInPage(scenario("ac7ca0e9", "pages-opfs"), "verify", opfs, contents);
+  });
 
-check("ac7ca0e9: a session that was signed in without an engine", () =>
-  callInPage(scenario("ac7ca0e9", "lazy-session"), "verify", dump("ac7ca0e9", "lazy-session")),
-);
+  check(`${release}: a session that was signed in without an engine`, () =>
+    callInPage(scenario("ac7ca0e9", "lazy-session"), "verify", dump(release, "lazy-session")),
+  );
 
-check("ac7ca0e9: offline values in a session", () =>
-  withScopedServer((server) =>
-    callInPage(scenario("ac7ca0e9", "session-values"), "verify", server, dump("ac7ca0e9", "session-values")),
-  ),
-);
+  check(`${release}: offline values in a session`, () =>
+    withScopedServer((server) =>
+      callInPage(scenario("ac7ca0e9", "session-values"), "verify", server, dump(release, "session-values")),
+    ),
+  );
+}
 
-for (const release of ["d66b8d7", "ac7ca0e9"]) {
+for (const release of ["d66b8d7", "ac7ca0e9", "7b237e98"]) {
   check(`${release}: offline values`, () => {
     return withScopedServer((server) =>
       callInPage(scenario("d66b8d7", "offline"), "verify", server, dump(release, "offline")),

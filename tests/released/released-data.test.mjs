@@ -112,7 +112,13 @@ const scenario = (release, name) => fixture(release, "scenarios", `${name}.mjs`)
 const recorded = (release) => readJson(fixture(release, "recorded.json"));
 
 /** For each release, the one whose scenarios it ran. */
-const SCENARIO_SOURCES = { "05911d7": "05911d7", "371eb1d": "371eb1d", d66b8d7: "371eb1d", ac7ca0e9: "371eb1d" };
+const SCENARIO_SOURCES = {
+  "05911d7": "05911d7",
+  "371eb1d": "371eb1d",
+  d66b8d7: "371eb1d",
+  ac7ca0e9: "371eb1d",
+  "7b237e98": "371eb1d",
+};
 
 for (const [release, source] of Object.entries(SCENARIO_SOURCES)) {
   check(`${release}: cache, Keyv, unstorage, Next.js and Hono entries`, () =>
@@ -171,7 +177,7 @@ check("05911d7: Durable Object cluster", async () => {
 const inDeno = (name, release, file, ...args) =>
   callIn("Deno", scenario("371eb1d", "deno"), name, fixture(release, "stores", file), ...args);
 
-for (const release of ["371eb1d", "d66b8d7", "ac7ca0e9"]) {
+for (const release of ["371eb1d", "d66b8d7", "ac7ca0e9", "7b237e98"]) {
   check(`${release}: Durable Object settings and cluster`, async () => {
     const state = emptyDirectory();
     await requestOnce(
@@ -210,7 +216,7 @@ check("d66b8d7: maxstorage in a Durable Object", () => {
   return requestOnce(scenario("d66b8d7", "values-object"), undefined, "/verify", { dumps: object, contents });
 });
 
-for (const release of ["d66b8d7", "ac7ca0e9"]) {
+for (const release of ["d66b8d7", "ac7ca0e9", "7b237e98"]) {
   check(`${release}: the witness of a restored cluster, and Better Auth entries`, async () => {
     const { objects, epochs } = compressedStore(release, "witness");
     const state = emptyDirectory();
@@ -228,29 +234,52 @@ for (const release of ["d66b8d7", "ac7ca0e9"]) {
   });
 }
 
-const pages = compressedStore("ac7ca0e9", "pages");
+for (const release of ["ac7ca0e9", "7b237e98"]) {
+  const pages = compressedStore(release, "pages");
 
-check("ac7ca0e9: pages in files", async () => {
-  const { verify } = await load(scenario("ac7ca0e9", "pages-files"));
-  return verify(emptyDirectory(), pages.files, pages.contents);
-});
+  check(`${release}: pages in files`, async () => {
+    const { verify } = await load(scenario("ac7ca0e9", "pages-files"));
+    return verify(emptyDirectory(), pages.files, pages.contents);
+  });
 
-check("ac7ca0e9: pages in a Durable Object", () =>
-  requestOnce(scenario("ac7ca0e9", "pages-object"), undefined, "/verify", {
-    dumps: pages.object,
-    contents: pages.contents,
-  }),
+  check(`${release}: pages in a Durable Object`, () =>
+    requestOnce(scenario("ac7ca0e9", "pages-object"), undefined, "/verify", {
+      dumps: pages.object,
+      contents: pages.contents,
+    }),
+  );
+
+  check(`${release}: a CacheletObject with more sessions than memory`, async () => {
+    const state = emptyDirectory();
+    const verify = (contents) => requestOnce(scenario("ac7ca0e9", "paged-object"), state, "/verify", contents);
+    await requestOnce(helper("restore-worker.mjs"), state, "/object", { name: "app", tables: pages.cacheletObject });
+    const asReleased = await verify(pages.contents.sessions);
+    const afterWrites = await verify(asReleased.contents);
+    return [...asReleased.problems, ...afterWrites.problems];
+  });
+
+  check(`${release}: rate limit counters and a lock`, () =>
+    callIn("Node", scenario("ac7ca0e9", "counters"), "verify", store(release, "counters")),
+  );
+}
+
+check("7b237e98: versioned entries, a Hono session with a Date and a Set, and rateLimit() counters", () =>
+  callIn(
+    "Node",
+    scenario("7b237e98", "libraries"),
+    "verify",
+    store("7b237e98", "libraries"),
+    recorded("7b237e98").libraries,
+  ),
 );
 
-check("ac7ca0e9: a CacheletObject with more sessions than memory", async () => {
+check("7b237e98: directories of cachelet serve", async () =>
+  callIn("Node", scenario("7b237e98", "server"), "verify", store("7b237e98", "server"), cli, await freePort()),
+);
+
+check("7b237e98: a class's own alarm", async () => {
   const state = emptyDirectory();
-  const verify = (contents) => requestOnce(scenario("ac7ca0e9", "paged-object"), state, "/verify", contents);
-  await requestOnce(helper("restore-worker.mjs"), state, "/object", { name: "app", tables: pages.cacheletObject });
-  const asReleased = await verify(pages.contents.sessions);
-  const afterWrites = await verify(asReleased.contents);
-  return [...asReleased.problems, ...afterWrites.problems];
+  const dump = readJson(fixture("7b237e98/stores/alarm.json"));
+  await requestOnce(helper("restore-worker.mjs"), state, "/object", { name: "timer", ...dump });
+  return requestOnce(scenario("7b237e98", "alarm"), state, "/verify");
 });
-
-check("ac7ca0e9: rate limit counters and a lock", () =>
-  callIn("Node", scenario("ac7ca0e9", "counters"), "verify", store("ac7ca0e9", "counters")),
-);

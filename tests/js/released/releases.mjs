@@ -43,7 +43,7 @@ export const STORE_SETS = [
     expected: { format: 4, hasLog: true, contents, functions },
   },
   // These releases wrote the same data.
-  ...["371eb1d", "d66b8d7", "ac7ca0e9"].flatMap((release) => [
+  ...["371eb1d", "d66b8d7", "ac7ca0e9", "7b237e98"].flatMap((release) => [
     {
       name: release,
       directory: fixture(release, "stores/plain"),

@@ -18,6 +18,13 @@ export class Cache extends DurableObject {
     }
   }
 
+  /** setAlarm() requires a handler. */
+  alarm() {}
+
+  setAlarm(at) {
+    return this.ctx.storage.setAlarm(at);
+  }
+
   verify(expected) {
     return verifyFormat(durableObject(this.ctx.storage), expected);
   }
@@ -33,8 +40,10 @@ const routes = {
     for (const [name, record] of dump.records) await env.KV.put(name, unpacked(record));
     return verifyFormat(workersKV(env.KV), expected);
   },
-  async "/object"(env, { name, tables, entries }) {
-    await env.CACHE.getByName(name).restore(tables, entries);
+  async "/object"(env, { name, tables, entries, alarm }) {
+    const object = env.CACHE.getByName(name);
+    await object.restore(tables, entries);
+    if (alarm) await object.setAlarm(alarm);
     return [];
   },
   async "/cluster"(env, objects) {

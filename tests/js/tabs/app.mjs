@@ -13,6 +13,7 @@ const builds = {
   "371eb1d": () => import(new URL("/app/371eb1d.js", location.href).href),
   d66b8d7: () => import(new URL("/app/d66b8d7.js", location.href).href),
   ac7ca0e9: () => import(new URL("/app/ac7ca0e9.js", location.href).href),
+  "7b237e98": () => import(new URL("/app/7b237e98.js", location.href).href),
 };
 
 /** The reasons that `onCleared` has received. */

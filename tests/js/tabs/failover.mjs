@@ -235,7 +235,7 @@ export function failover({ test, app, call, leads, crash }) {
     t.equal(await call(ada, "MGET", "token", "cart"), { value: ["ada", null] });
   });
 
-  for (const build of ["371eb1d", "d66b8d7", "ac7ca0e9"]) {
+  for (const build of ["371eb1d", "d66b8d7", "ac7ca0e9", "7b237e98"]) {
     test(`a tab of ${build} follows a current leader, takes over, and hands back`, async (t, name) => {
       const first = await app(name);
       const [old, last] = [await app(name, { build }), await app(name)];
