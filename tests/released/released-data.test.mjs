@@ -23,6 +23,33 @@ const inNode = await load(onDisk);
 /** Starts workerd for a single request, so that nothing survives in memory. */
 const requestOnce = (entry, state, path, body) => withWorker(entry, { state }, (request) => request(path, body));
 
+/** The stores that workerd opens. Each has an object or a KV namespace of its own, named by `id`. */
+const WORKER_STORES = STORE_SETS.flatMap((set) =>
+  (set.isSynchronous ? ["durable-object"] : ["durable-object", "workers-kv"]).map((kind) => ({ ...set, kind })),
+).map((set, index) => ({ ...set, id: `STORE_${index}` }));
+
+/** Returns the problems of each store, by ID. They share each start of workerd, which takes most of the time. */
+async function verifyWorkerStores() {
+  const options = { state: emptyDirectory(), kvNamespaces: WORKER_STORES.map(({ id }) => id) };
+  const problems = Object.fromEntries(WORKER_STORES.map(({ id }) => [id, []]));
+  const run = (worker, bodyFor) =>
+    withWorker(helper(worker), options, async (request) => {
+      for (const set of WORKER_STORES) {
+        const { id, kind, expected } = set;
+        problems[id].push(
+          ...(await request(`/${kind}`, { id, expected, ...bodyFor(set) }).catch((error) => [error.message])),
+        );
+      }
+    });
+  await run("restore-worker.mjs", ({ directory, kind }) => ({ dump: readJson(join(directory, `${kind}.json`)) }));
+  for (let number = 0; number < STEPS; number++) await run("stores-in-worker.mjs", () => ({ number }));
+  return problems;
+}
+
+let workerProblems;
+for (const { name, kind, id } of WORKER_STORES)
+  check(`${name}: ${kind}`, async () => (await (workerProblems ??= verifyWorkerStores()))[id]);
+
 for (const { name, directory, exports, isSynchronous, expected } of STORE_SETS) {
   const files = () => copyStore(join(directory, "files"));
   const dump = (kind) => readJson(join(directory, `${kind}.json`));
@@ -34,22 +61,6 @@ for (const { name, directory, exports, isSynchronous, expected } of STORE_SETS) 
       callIn("Deno", onDisk, "verifyDenoKV", join(emptyDirectory(), "kv.db"), dump("deno-kv"), expected),
     );
   for (const file of exports) check(`${name}: ${file}`, () => inNode.verifyExport(join(directory, file), expected));
-
-  // One test for both stores, because starting workerd takes most of the time.
-  const kinds = isSynchronous ? ["durable-object"] : ["durable-object", "workers-kv"];
-  check(`${name}: ${kinds.join(" and ")}`, async () => {
-    const state = emptyDirectory();
-    const problems = [];
-    const run = (worker, bodyFor) =>
-      withWorker(helper(worker), { state }, async (request) => {
-        for (const kind of kinds) {
-          problems.push(...(await request(`/${kind}`, bodyFor(kind))).map((line) => `${kind}: ${line}`));
-        }
-      });
-    await run("restore-worker.mjs", (kind) => ({ dump: dump(kind), expected }));
-    for (let number = 0; number < STEPS; number++) await run("stores-in-worker.mjs", () => ({ expected, number }));
-    return problems;
-  });
 }
 
 const store = (release, name) => copyStore(fixture(release, "stores", name));

@@ -31,14 +31,14 @@ export class Cache extends DurableObject {
 }
 
 const routes = {
-  async "/durable-object"(env, { dump, expected }) {
-    const object = env.CACHE.getByName("released");
+  async "/durable-object"(env, { id, dump, expected }) {
+    const object = env.CACHE.getByName(id);
     await object.restore({ cachelet: dump });
     return object.verify(expected);
   },
-  async "/workers-kv"(env, { dump, expected }) {
-    for (const [name, record] of dump.records) await env.KV.put(name, unpacked(record));
-    return verifyFormat(workersKV(env.KV), expected);
+  async "/workers-kv"(env, { id, dump, expected }) {
+    for (const [name, record] of dump.records) await env[id].put(name, unpacked(record));
+    return verifyFormat(workersKV(env[id]), expected);
   },
   async "/object"(env, { name, tables, entries, alarm }) {
     const object = env.CACHE.getByName(name);

@@ -53,14 +53,14 @@ if (result?.length > 0) process.exit();
  * Starts a Worker, calls `use(request)` and stops it. `request(path, body)` sends and returns JSON.
  * Each exported class is a Durable Object, bound under its name in upper case. `state` is a directory that persists storage.
  */
-export async function withWorker(entry, { state }, use) {
+export async function withWorker(entry, { state, kvNamespaces = [] }, use) {
   const path = JSON.stringify(entry);
   const source = `export * from ${path}; export { default } from ${path};`;
   const worker = await bundleWorker(source, { directory: project, wasm });
   const classes = readFileSync(entry, "utf8").match(/(?<=^export class )\w+/gm);
   const miniflare = startWorker(worker, {
     durableObjects: Object.fromEntries(classes.map((name) => [name.toUpperCase(), name])),
-    kvNamespaces: ["KV"],
+    kvNamespaces,
     ...(state && { resourcePersistencePath: state }),
   });
   try {

@@ -11,11 +11,11 @@ export class Cache extends CacheletObject {
 
 export default {
   async fetch(request, env) {
-    const { expected, number } = await request.json();
+    const { id, expected, number } = await request.json();
     if (new URL(request.url).pathname === "/durable-object") {
-      return Response.json(await env.CACHE.getByName("released").verify(expected, number));
+      return Response.json(await env.CACHE.getByName(id).verify(expected, number));
     }
-    const options = { storage: workersKV(env.KV), config: { save: "" } };
+    const options = { storage: workersKV(env[id]), config: { save: "" } };
     return Response.json(await withDatabase(options, (db) => verifyStep(db, expected, number, { logs: false })));
   },
 };
