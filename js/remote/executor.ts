@@ -1,6 +1,6 @@
 // Client-side caching on top of the client core. The server reports changed keys through CLIENT TRACKING.
 import type { Backend, ClientTraits, ScanPage, Subscriber, SubscriptionHandle } from "../client/backend.js";
-import type { Args, Endpoint } from "../client/core/endpoint.js";
+import type { Args, Endpoint, EndpointTraits } from "../client/core/endpoint.js";
 import { onlyReply, SessionExecutor } from "../client/core/executor.js";
 import { listen } from "../client/core/listen.js";
 import type { Pool } from "../client/core/pool.js";
@@ -170,10 +170,14 @@ function trackedSession(pool: Pool, database: number, cache: ReplyCache, trackin
 }
 
 export class RemoteExecutor extends InvalidatingExecutor {
-  override readonly traits: ClientTraits = {
+  override readonly traits: EndpointTraits = {
+    ...this.executor.traits,
     isServer: true,
     isClusterProxy: () => isCluster(this.executor.pool.endpoint),
-    isCached: (key) => this.#tracking.isOn && this.#wasHeard && this.cache.hasString(key),
+    // Its presence makes other layers send more requests.
+    ...(this.cache.limits.maxEntries > 0 && {
+      isCached: (key: string) => this.#tracking.isOn && this.#wasHeard && this.cache.hasString(key),
+    }),
   };
   readonly #tracking: Tracking;
   readonly #maxSilence: number;

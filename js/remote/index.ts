@@ -1,4 +1,4 @@
-// `cachelet/remote`: an async client for a Cachelet or Redis server, with client-side caching.
+// `cachelet/remote`: an async client for a Cachelet or Redis server, with an optional client-side cache.
 import { timeoutOption } from "../client/core/endpoint.js";
 import type { AsyncClient } from "../client/portable.js";
 import { ClosedError } from "../errors/index.js";

@@ -6,6 +6,11 @@ import type { Dial } from "../database/links.js";
 
 /** Options of `connect()`. */
 export interface RemoteOptions extends ConnectionOptions, CacheLimitOptions {
+  /**
+   * Turns on the client-side cache, and limits its number of replies. Another client's write is then visible only once the
+   * server's invalidation has arrived. Default: 0, which means no cache, or 10,000 if `cacheBytes` is set.
+   */
+  cacheSize?: number;
   /** @deprecated Use {@link cacheSize}. */
   kept?: number;
   /** @deprecated Use {@link cacheBytes}. */

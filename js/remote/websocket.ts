@@ -51,6 +51,7 @@ export function webSocketEndpoint(url: WebSocketUrl, options: RemoteOptions, fir
   const peer = { url: url.href, commandTimeout: settings.commandTimeout!, isCluster: false, cursorResets: 0 };
   return {
     ...settings,
+    traits: { address: url.href },
     heartbeatInterval: commandTimeout === undefined ? HEARTBEAT_INTERVAL_MS : undefined,
     cursorResets: () => peer.cursorResets,
     isCluster: () => peer.isCluster,

@@ -127,7 +127,8 @@ async function suites(results, redis) {
 }
 
 async function reads(results, redis) {
-  const [kept, plain] = [await connect(`redis://127.0.0.1:${redis.port}`), new Redis(redis.port, "127.0.0.1")];
+  const kept = await connect(`redis://127.0.0.1:${redis.port}`, { cacheSize: 10_000 });
+  const plain = new Redis(redis.port, "127.0.0.1");
   await plain.set("hot", "x".repeat(100));
   const read = (client) => async (times) => {
     for (let i = 0; i < times; i++) await client.get("hot");

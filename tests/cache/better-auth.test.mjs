@@ -143,7 +143,7 @@ for (const [limit, options] of Object.entries({
 }
 
 for (const [name, create] of Object.entries({
-  "the cache of connect()": (url) => connect(url),
+  "the cache of connect()": (url) => connect(url, { cacheSize: 10_000 }),
   "an in-process replica": (url) => open({ replicaOf: url }),
 })) {
   for (const isFull of [false, true])

@@ -353,7 +353,7 @@ test('"use cache": get waits for set, and incomplete or dynamic results are not 
 test("a hit takes two round trips, and none with a client-side cache", async (t) => {
   const db = await database(t);
   const server = await serve(db, { port: 0, httpPort: false });
-  const remote = await connect(`redis://127.0.0.1:${server.resp[0].port}`);
+  const remote = await connect(`redis://127.0.0.1:${server.resp[0].port}`, { cacheSize: 10_000 });
   t.after(() => remote.close().then(() => server.close()));
   const site = build({ "/built": page("built") });
   const cached = instance(remote, site, strict(t));

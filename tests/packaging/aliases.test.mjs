@@ -50,7 +50,9 @@ for (const name of ["onSubscribe", "begun"]) {
 }
 
 for (const [options, reads] of [
-  [{}, 1],
+  [{}, 2],
+  [{ cacheSize: 10 }, 1],
+  [{ kept: 10 }, 1],
   [{ cacheSize: 0 }, 2],
   [{ kept: 0 }, 2],
   [{ cacheBytes: 1 }, 2],

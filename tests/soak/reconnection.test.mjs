@@ -29,7 +29,7 @@ const INCREMENTS = [
 
 test("writes run at most once while connections are cut", async (t) => {
   const server = await redis();
-  const db = await connect(`redis://127.0.0.1:${server.port}/2`);
+  const db = await connect(`redis://127.0.0.1:${server.port}/2`, { cacheSize: 10_000 });
   t.after(() => db.close());
   const counts = { commands: 0, cuts: 0, interrupted: 0, heap: [] };
 

@@ -146,6 +146,8 @@ export const pageLeft = (): Error =>
   new ClosedError("the database", new Error("the page was left before the command was sent"));
 
 export interface EndpointTraits extends ClientTraits {
+  /** The network address of a server, which is the same for all of its clients. */
+  readonly address?: string;
   readonly clears?: Clears;
   readonly startup?: StartupAccess;
   readonly invalidations?: InvalidationLog;

@@ -93,6 +93,7 @@ export function serverSettings(login: Login, options: ConnectionOptions): Omit<E
 export function serverEndpoint(dial: Dial, url: RedisUrl, options: ConnectionOptions): Endpoint {
   return {
     ...serverSettings(url, options),
+    traits: { address: `${url.host}:${url.port ?? DEFAULT_PORT}` },
     open: (events) => new RespConnection(events, (onData) => tcpChannel(dial, url, events, onData)),
   };
 }

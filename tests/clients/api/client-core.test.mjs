@@ -130,7 +130,7 @@ for (const kind of ["Redis", "Cachelet", "Redis without CLIENT LIST"]) {
 
 test("the login applies to pooled connections, and survives a reconnection", async (t) => {
   await server.link.call("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "&app:*", "+@all");
-  const db = await client(t);
+  const db = await client(t, { cacheSize: 10 });
   await db.set("private", "cached");
   await db.get("private");
   await db.call("AUTH", "app", "secret");
@@ -186,7 +186,7 @@ test("a buffer may be reused as soon as its command was called", async (t) => {
 });
 
 test("tracking cannot be turned off behind the cache, not even in a pipeline", async (t) => {
-  const db = await client(t);
+  const db = await client(t, { cacheSize: 10 });
   await assert.rejects(db.pipeline().call("CLIENT", "TRACKING", "OFF").exec(), /CLIENT TRACKING is not supported/);
 });
 

@@ -6,6 +6,7 @@ import { open } from "../../../dist/platform/node.js";
 import { connect } from "../../../dist/remote/index.js";
 import { serve } from "../../../dist/server/index.js";
 import { servedRedis } from "../_redis.mjs";
+import { Proxy } from "../../contract/proxy.mjs";
 import { until } from "../../support/wait.mjs";
 
 const { redis } = servedRedis();
@@ -29,13 +30,27 @@ for (const name of ["redis-server", "cachelet"]) {
   const url = (rest = "") => `redis://127.0.0.1:${ports[name]}${rest}`;
   /** Returns a caching client, one without a cache, and a function that counts the server's calls of a command. */
   const begin = async (context, database = "") => {
-    const [db, other] = [await connect(url(database)), await connect(url(database), { kept: 0 })];
+    const [db, other] = [await connect(url(database), { cacheSize: 10_000 }), await connect(url(database))];
     context.after(() => Promise.all([db.close(), other.close()]));
     await other.flushall();
     const count = async (command) =>
       Number(new RegExp(`cmdstat_${command}:calls=(\\d+)`).exec(await other.info("commandstats"))?.[1] ?? 0);
     return { db, other, count };
   };
+
+  test(`${name}: by default, a read sees another client's delete, however late the network is`, async (context) => {
+    const { other } = await begin(context);
+    const proxy = await Proxy.start(ports[name]);
+    const db = await connect(`redis://127.0.0.1:${proxy.port}`);
+    context.after(() => db.close().finally(() => proxy.close()));
+    await other.set("session", "ada");
+    assert.deepEqual([await db.get("session"), await db.get("session")], ["ada", "ada"]);
+    proxy.freeze();
+    await other.del("session");
+    const read = db.get("session");
+    proxy.thaw();
+    assert.deepEqual([await read, proxy.count("TRACKING")], [null, 0]);
+  });
 
   test(`${name}: a cached read needs no round trip until another client changes the key`, async (context) => {
     const { db, other, count } = await begin(context);

@@ -11,7 +11,7 @@ const { redis } = servedRedis(await referenceServer("redis6"));
 
 async function start(t) {
   const { port, link } = await redis();
-  const client = await connect(`redis://127.0.0.1:${port}`);
+  const client = await connect(`redis://127.0.0.1:${port}`, { cacheSize: 10_000 });
   t.after(() => client.close());
   return { client, admin: link };
 }

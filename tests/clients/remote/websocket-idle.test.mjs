@@ -15,7 +15,7 @@ after(deployment.stop);
 
 async function setUp(t, kind = "object") {
   const { url, ask, peer } = deployment.database(kind);
-  const client = await connect(url, { token: TOKEN });
+  const client = await connect(url, { token: TOKEN, cacheSize: 10_000 });
   t.after(() => client.close());
   /** Lets the object hibernate, and wakes it with `action`. */
   async function afterHibernation(action) {

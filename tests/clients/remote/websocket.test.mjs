@@ -55,7 +55,7 @@ for (const kind of ["object", "cluster"]) {
 
   test(`${kind}: reads see another client's writes in every slot`, async (t) => {
     const { url, peer } = deployment.database(kind);
-    const client = await connected(t, url);
+    const client = await connected(t, url, { token: TOKEN, cacheSize: 10_000 });
     for (const key of ["a", "b", "c"]) {
       assert.equal(await client.get(key), null);
       await peer("SET", key, "new");

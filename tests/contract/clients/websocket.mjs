@@ -13,7 +13,7 @@ async function connectThroughProxy({ port, path = "/" }, { event, defer }) {
   const proxy = await Proxy.start(port);
   defer(() => proxy.close());
   const timeouts = event === "silence" ? { connectTimeout: 3_000, commandTimeout: 3_000 } : timeoutsFor(event);
-  const client = await connect(`ws://127.0.0.1:${proxy.port}${path}`, { token: TOKEN, ...timeouts });
+  const client = await connect(`ws://127.0.0.1:${proxy.port}${path}`, { token: TOKEN, cacheSize: 10_000, ...timeouts });
   defer(() => client.close());
   return { proxy, client, countSent: (command) => proxy.count(command) };
 }

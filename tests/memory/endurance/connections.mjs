@@ -158,7 +158,7 @@ export const connections = {
     long: 400_000,
     async start(context) {
       const { db, keys, defer } = context;
-      const remote = await connectRemote(`redis://127.0.0.1:${(await listen(context)).port}`);
+      const remote = await connectRemote(`redis://127.0.0.1:${(await listen(context)).port}`, { cacheSize: 10_000 });
       defer(() => remote.close());
       return async (index) => {
         const [key, value] = [`key:${index % keys}`, String(index % 7)];
