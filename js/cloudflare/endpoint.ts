@@ -84,7 +84,7 @@ const isRefusal = (error: StubError) =>
     error.remote ||
     isStartFailure(error) ||
     error.name === "DataCloneError" ||
-    /^(?:Serialized RPC|Too many subrequests|Too many API requests)/.test(String(error.message)));
+    /^(?:Serialized RPC|Too many subrequests|Too many API requests|Disallowed operation)/.test(String(error.message)));
 
 /**
  * Whether the object skipped an exchange because an earlier command had to wait, although it is not a blocking one.

@@ -17,8 +17,10 @@ export const timeoutException = (message: string): Error => new DOMException(mes
 export function withTimeout<T>(work: Promise<T>, ms: number, onTimeout: () => Error): Promise<T> {
   if (ms > MAX_TIMER_MS) return work;
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(onTimeout()), ms);
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    // This comes first, so that a rejection of `work` is handled even if the platform refuses the timer.
     work.finally(() => clearTimeout(timer)).then(resolve, reject);
+    timer = setTimeout(() => reject(onTimeout()), ms);
   });
 }
 
@@ -27,13 +29,21 @@ const TICKS_PER_DEADLINE = 4;
 
 /**
  * Like {@link realTimer}, but in consecutive timers. If this thread is busy for a long time, that uses up only one of
- * them, so replies that arrived meanwhile are read first.
+ * them, so replies that arrived meanwhile are read first. If the platform refuses the first timer, this throws. If it
+ * refuses a later one, `work` is called early.
  */
 export function afterTicks(milliseconds: number, work: () => void): () => void {
   let left = TICKS_PER_DEADLINE;
-  let cancel: () => void;
-  const tick = () => (left-- > 0 ? void (cancel = realTimer(tick, milliseconds / TICKS_PER_DEADLINE)) : work());
-  tick();
+  const wait = () => realTimer(tick, milliseconds / TICKS_PER_DEADLINE);
+  const tick = () => {
+    if (--left === 0) return work();
+    try {
+      cancel = wait();
+    } catch {
+      work();
+    }
+  };
+  let cancel: () => void = wait();
   return () => cancel();
 }
 

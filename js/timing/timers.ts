@@ -19,7 +19,10 @@ export function soon(work: () => void): void {
 /** Captured at load time, for work that must run even under fake timers. */
 const { setTimeout: platformTimeout, clearTimeout: clearPlatformTimeout } = globalThis;
 
-/** Calls `work` after `ms` of real time, at most {@link MAX_TIMER_MS}. Returns a function that cancels it. */
+/**
+ * Calls `work` after `ms` of real time, at most {@link MAX_TIMER_MS}. Returns a function that cancels it.
+ * Workers throw in global scope, and if a request already has 10,000 timers.
+ */
 export function realTimer(work: () => void, ms: number): () => void {
   const started = platformTimeout(work, Math.min(ms, MAX_TIMER_MS));
   return () => clearPlatformTimeout(started);

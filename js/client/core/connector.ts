@@ -76,7 +76,7 @@ export class Connector {
     } catch (error) {
       if (isCurrent()) this.#failed({ error });
     }
-    if (isCurrent() && !this.connection) this.#startDeadline();
+    if (isCurrent() && !this.connection) this.#withTimers(() => this.#startDeadline());
   }
 
   /** Makes a scheduled attempt now. */
@@ -147,11 +147,20 @@ export class Connector {
     if (!this.#owner.needsConnection()) return this.#stopDeadline();
     const delay = backoff(++this.#failures, FIRST_BACKOFF_MS, this.#endpoint.maxBackoff ?? MAX_BACKOFF_MS);
     if (delay === 0) return this.connect();
-    this.#startDeadline();
-    this.#cancelRetry = realTimer(() => {
-      this.#cancelRetry = undefined;
-      this.connect();
-    }, delay);
+    this.#withTimers(() => {
+      this.#startDeadline();
+      this.#cancelRetry = realTimer(() => this.skipBackoff(), delay);
+    });
+  }
+
+  /** If the platform refuses a timer, nothing would end the wait, so the waiting requests fail with its error. */
+  #withTimers(start: () => void): void {
+    try {
+      start();
+    } catch (error) {
+      this.close(true);
+      this.#giveUp(error, true);
+    }
   }
 
   #startDeadline(): void {

@@ -110,7 +110,11 @@ export class Session {
     this.#endpoint = endpoint;
     this.#hooks = hooks;
     this.#connectedClears = this.#clears;
-    this.#watchdog = new Watchdog(endpoint.commandTimeout ?? Infinity, (timeouts) => this.#checkSilence(timeouts));
+    this.#watchdog = new Watchdog(
+      endpoint.commandTimeout ?? Infinity,
+      (timeouts) => this.#checkSilence(timeouts),
+      (error) => this.reconnect(error),
+    );
     this.#connector = new Connector(endpoint, role, {
       needsConnection: () => !this.isIdle || (hooks.staysConnected === true && !this.#isClosed),
       prepare: () => this.#prepare(),
@@ -294,7 +298,11 @@ export class Session {
 
   #connected(): void {
     this.#connectedClears = this.#clears;
-    if (this.#sendsHeartbeats) this.#watchdog.start();
+    try {
+      if (this.#sendsHeartbeats) this.#watchdog.start();
+    } catch (error) {
+      return this.#connector.drop({ error, isPermanent: true });
+    }
     const { isServer, cancelsByClosing } = this.#endpoint;
     if (this.role === "blocking" && !isServer && !cancelsByClosing) this.#identify();
     this.#sendUnsent();
@@ -344,8 +352,8 @@ export class Session {
 
   #send(requests: readonly Request[]): void {
     const batch = requests.map((request) => this.#beginExchange(request));
-    this.#watchdog.start();
     try {
+      this.#watchdog.start();
       this.#connector.connection!.send(batch);
     } catch (error) {
       for (const exchange of batch) exchange.reject(error);

@@ -67,7 +67,12 @@ export function tcpChannel(
       if (abort || isEnded) return destroy();
       dialing.abort();
       streams.then(({ writer }) => writer.close()).catch(lost);
-      cancelTimer = realTimer(destroy, CLOSE_TIMEOUT_MS);
+      try {
+        cancelTimer = realTimer(destroy, CLOSE_TIMEOUT_MS);
+      } catch {
+        // Without a timer, the wait for the server could not be limited.
+        destroy();
+      }
     },
   };
 }

@@ -64,7 +64,12 @@ export async function blockUntilAborted(
     pool.flush();
     // MIGRATE waits for another server, and cannot be taken back.
     if (!mayHaveWritten() || !mayBlock(args) || signal.reason === ABANDONED) return giveUp();
-    cancelTimeout = afterTicks(CONFIRM_TIMEOUT_MS, giveUp);
+    try {
+      cancelTimeout = afterTicks(CONFIRM_TIMEOUT_MS, giveUp);
+    } catch {
+      // Without a timer, the wait for a confirmation could not be limited.
+      return giveUp();
+    }
     tryToUnblock();
   };
 
