@@ -8,7 +8,7 @@
 //   1   Replies are bytes, or a stream if they are large.
 //   2   Replies may also be a string, if they are ASCII. Workers RPC returns a string faster than a Uint8Array.
 import type { Exchange } from "../client/core/endpoint.js";
-import { ReplyError } from "../errors/index.js";
+import { ReplyError, StorageError } from "../errors/index.js";
 import { type Arg, Decoder, type Reply } from "../resp/codec.js";
 import { encode } from "../resp/text.js";
 
@@ -55,7 +55,9 @@ const START_FAILURE = "The Durable Object failed to start and ran no command";
 export function asStartFailure(cause: unknown): unknown {
   // Cloudflare's own transient errors keep their properties, so that callers retry.
   if (!(cause instanceof Error) || "retryable" in cause || "overloaded" in cause) return cause;
-  return new Error(`${cause.message}. ${START_FAILURE}`, { cause });
+  // The name lets a caller tell failing storage from a wrong configuration.
+  const problem = cause instanceof StorageError ? `StorageError: ${cause.message}` : cause.message;
+  return new Error(`${problem}. ${START_FAILURE}`, { cause });
 }
 
 const NOT_CALLED = "No command ran";

@@ -6,6 +6,7 @@ import { traitsOf } from "../client/backend.js";
 import type { EndpointTraits } from "../client/core/endpoint.js";
 import { isClosed, track } from "../client/tracking.js";
 import { warnOnce } from "../errors/options.js";
+import { isEngineMissing, isTransient } from "../errors/transient.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { soon, timer } from "../timing/timers.js";
 import { type NotificationEvents, notify } from "./notifications.js";
@@ -17,21 +18,6 @@ const RETRY_MS = 1_000;
 
 /** A server compares every written key with every prefix. Beyond this many, the feed asks for all keys instead. */
 const MAX_PREFIXES = 32;
-
-const TRANSIENT = /^(?:ClosedError|InterruptedError|TimeoutError|LOADING|BUSY|TRYAGAIN|CLUSTERDOWN|MASTERDOWN)$/;
-
-/** These errors have no class of their own. The last one is Chromium's, for a download that is interrupted. */
-const DOWNLOAD_FAILURE = /cannot load (?:the WebAssembly file|its code)|did not download|compilation aborted/;
-
-/** Whether a shared database has failed to download its engine. It keeps trying. */
-export const isEngineMissing = (error: unknown): boolean =>
-  error instanceof Error && DOWNLOAD_FAILURE.test(error.message);
-
-/** Whether an error means that the database is unavailable, rather than that the request is wrong. */
-export function isTransient(error: unknown): boolean {
-  const { name, code } = Object(error) as { name?: string; code?: string };
-  return TRANSIENT.test(String(name === "ReplyError" ? code : name)) || isEngineMissing(error);
-}
 
 export class Feed {
   readonly #client: AsyncClient;

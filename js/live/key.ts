@@ -8,7 +8,7 @@ import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { withStallTimeout } from "../timing/stalls.js";
 import { getBatched } from "./batch.js";
-import { isEngineMissing, isTransient } from "./feed.js";
+import { isEngineMissing, isTransient } from "../errors/transient.js";
 import { BaseStore, type LiveStore } from "./store.js";
 
 /** Options of `liveKey()` and `useKey()`. */

@@ -9,7 +9,7 @@ import { checkEntryOptions, ENTRY_OPTIONS, type EntryOptions } from "../cache/op
 import { checkOptions } from "../errors/options.js";
 import { soon, timer } from "../timing/timers.js";
 import { batched, getBatched } from "./batch.js";
-import { isTransient } from "./feed.js";
+import { isTransient } from "../errors/transient.js";
 import { BaseStore, type LiveStore } from "./store.js";
 
 /** Options of `liveWrap()` and `useWrap()`: those of `wrap()`, and `initial`. */

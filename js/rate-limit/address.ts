@@ -1,5 +1,5 @@
 // Finds a visitor's IP address on Cloudflare, and turns addresses into identifiers.
-import { warnOnce } from "../errors/options.js";
+import { isVitest } from "./refusals.js";
 
 /** Some proxies append the port, which differs for each connection. */
 const IPV4 = /^(\d{1,3}(?:\.\d{1,3}){3})(?::\d+)?$/;
@@ -44,7 +44,8 @@ export function connectingIp({ headers }: { headers: { get(name: string): string
 
 /**
  * Returns the identifier for an IP address. IPv6 addresses are grouped by their first `ipv6Prefix` bits, because one
- * subscriber has a whole network. Missing and invalid addresses share the identifier `"unknown"`, and cause a warning.
+ * subscriber has a whole network. A missing or invalid address throws, because all such visitors would share one limit.
+ * Under Vitest, whose requests have no address, it gives `"unknown"`.
  *
  * @example
  * ipKey("2001:db8:1:2ff::9"); // "2001:db8:1:200::/56"
@@ -57,8 +58,10 @@ export function ipKey(address: string | null | undefined, ipv6Prefix = 56): stri
   if (octets?.every((octet) => octet <= 255)) return octets.join(".");
   const groups = parseIpv6(text);
   if (!groups) {
-    warnOnce("a request has no valid IP address. All such requests share one rate limit");
-    return "unknown";
+    if (isVitest()) return "unknown";
+    throw new TypeError(
+      "the request has no valid IP address. Pass one address to ipKey(), or give rateLimit() a keyGenerator that identifies the visitor",
+    );
   }
   if (EMBEDS_IPV4.includes(format(groups.slice(0, 6))))
     return groups

@@ -9,7 +9,8 @@ export type { CostOptions, LimitStatus, RateLimiter, RateLimitResult } from "./l
 export type { Limit, RateLimiterOptions } from "./options.js";
 
 /**
- * Creates a rate limiter. It holds no state of its own, so a Worker can create one for each request.
+ * Creates a rate limiter. Limiters with the same prefix and limits share their counters, so a Worker can create one for
+ * each request.
  *
  * @example
  * const limiter = rateLimiter(db, { limit: 100, window: "1m" });

@@ -19,14 +19,21 @@ interface SeveralLimits extends Pick<Limit, "algorithm"> {
   limits: readonly Limit[];
 }
 
+const FALLBACKS = ["local", "allow", "refuse"] as const;
+
+type Fallback = (typeof FALLBACKS)[number];
+
 interface CommonOptions {
   /** Key prefix. Limiters with the same prefix and limits share their counters. Default: `rate:`. */
   prefix?: string;
   /** How long to wait for the database. Default: 2 seconds. 0 disables the timeout. */
   timeout?: Duration;
-  /** The decision after a timeout or a database error. Default: `"allow"`. */
-  fallback?: "allow" | "refuse";
-  /** Receives those timeouts and errors. Without it, a warning is printed once. */
+  /**
+   * The decision while the database is down, full or slow. With `"local"`, the default, each isolate or process applies the
+   * limits by itself. Other errors, such as those of a wrong configuration, are thrown.
+   */
+  fallback?: Fallback;
+  /** Receives each error that leads to the fallback. Without it, a warning is printed once. */
   onError?: (error: unknown, id: string) => void;
 }
 
@@ -55,7 +62,7 @@ export interface Settings {
   readonly rules: readonly Rule[];
   readonly prefix: string;
   readonly timeoutMs: number;
-  readonly fallback: "allow" | "refuse";
+  readonly fallback: Fallback;
   readonly onError: CommonOptions["onError"];
 }
 
@@ -95,8 +102,8 @@ function rulesOf(caller: string, options: AllOptions): Rule[] {
 /** Validates the options of the function `caller`, and applies their defaults. */
 export function settingsOf(caller: string, options: AllOptions = {}): Settings {
   checkOptions(caller, options, LIMITER_OPTIONS);
-  const { prefix = "rate:", fallback = "allow", timeout, onError } = options;
-  if (fallback !== "allow" && fallback !== "refuse")
-    throw new RangeError(`fallback must be "allow" or "refuse", got ${JSON.stringify(fallback)}`);
+  const { prefix = "rate:", fallback = "local", timeout, onError } = options;
+  if (!FALLBACKS.includes(fallback))
+    throw new RangeError(`fallback must be "local", "allow" or "refuse", got ${JSON.stringify(fallback)}`);
   return { rules: rulesOf(caller, options), prefix, timeoutMs: timeoutOf(timeout), fallback, onError };
 }

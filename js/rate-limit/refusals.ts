@@ -1,14 +1,12 @@
 // The refusals that an isolate remembers, for all of its limiters. Only time or a reset frees quota, so the database
 // would repeat them. They are plain data, because the requests of a Worker can share neither promises nor timers.
 import { ReplyStore, type StoredEntry } from "../client/core/reply-store.js";
+import type { Decision } from "./script.js";
 
 /** The longest that a refusal is remembered, and so the longest that a reset by another isolate goes unnoticed. */
-const MAX_AGE_MS = 10_000;
+export const MAX_AGE_MS = 10_000;
 
 const LIMITS = { maxEntries: 5_000, maxBytes: Infinity };
-
-/** The reply of the script, which script.ts describes. */
-export type Decision = readonly [waitMs: number, ...quotas: number[]];
 
 interface Refusal extends StoredEntry {
   readonly cost: number;
@@ -24,21 +22,11 @@ const refusals = /* @__PURE__ */ new ReplyStore<Refusal>();
 /** The number of resets so far. A reply that was under way during a reset may be out of date. */
 let resets = 0;
 
-const serials = new WeakMap<object, number>();
-let lastSerial = 0;
-
 /**
  * Between tests, `reset()` of `cloudflare:test` deletes the objects' storage but keeps the isolate, which only a call
  * could notice. A remembered refusal would then fail the next test, and saving calls is worth nothing there.
  */
-const isVitest = (): boolean => "__vitest_worker__" in globalThis;
-
-/** Names a key among all databases of the isolate, without keeping their clients alive. */
-export function refusalId(identity: string | object, database: number, key: string): string {
-  if (typeof identity === "object" && !serials.has(identity)) serials.set(identity, ++lastSerial);
-  // Unlike a template, this copies the key, which may be a slice that retains a much longer string.
-  return JSON.stringify([typeof identity === "object" ? serials.get(identity) : identity, database, key]);
-}
+export const isVitest = (): boolean => "__vitest_worker__" in globalThis;
 
 /** Returns a refusal that still applies to this cost. */
 export function findRefusal(id: string, cost: number): { decision: Decision; ageMs: number } | undefined {

@@ -32,7 +32,10 @@ import { WRITES_DECLARED_KEYS } from "../client/core/declared-keys.js";
 export const ALGORITHM_CODES = { "sliding-window": "s", "fixed-window": "f", "token-bucket": "b" } as const;
 
 /** Bounds the size of a sliding window. Quota returns late by at most one slice. */
-const SLICES = 60;
+export const SLICES = 60;
+
+/** The reply of the script. */
+export type Decision = readonly [waitMs: number, ...quotas: number[]];
 
 export const DECIDE: string = `${WRITES_DECLARED_KEYS}local floor, max = math.floor, math.max
 local time = redis.call('TIME')

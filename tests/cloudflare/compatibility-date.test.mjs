@@ -33,13 +33,7 @@ const calls = {
   upstash: (db) => upstashRequester(db).request({ body: ["INCR", "a"] }),
   status: (db) => db.status(),
   reshard: (db) => db.reshard(3),
-  async limit(db) {
-    const errors = [];
-    const options = { limit: 1, window: "1m", onError: (error) => errors.push(error.message) };
-    const byDefault = await rateLimiter(db, options).limit("ada");
-    const strict = await rateLimiter(db, { ...options, fallback: "refuse" }).limit("ada");
-    return { allowed: [byDefault.allowed, strict.allowed], errors };
-  },
+  limit: (db) => rateLimiter(db, { limit: 1, window: "1m" }).limit("ada"),
   async rest(db) {
     const response = await db.fetch(new Request("http://worker/incr/a", { headers: { authorization: "Bearer secret" } }));
     if (!response.ok) throw new Error((await response.json()).error);
@@ -94,12 +88,7 @@ describe("with the compatibility date 2024-04-02, the error names the required d
       test(`${client}: ${call}`, async () => assertNamesTheDate(await run(client, call)));
   for (const call of ["status", "reshard", "rest"])
     test(`cluster: ${call}`, async () => assertNamesTheDate(await run("cluster", call)));
-  test("a rate limiter reports it, and applies its fallback", async () => {
-    const { result } = await run("regional", "limit");
-    assert.deepEqual(result.allowed, [true, false]);
-    assert.equal(result.errors.length, 2);
-    for (const error of result.errors) assertNamesTheDate({ error });
-  });
+  test("a rate limiter", async () => assertNamesTheDate(await run("regional", "limit")));
   test("durable()", async () => assertNamesTheDate(await run("name", "durable")));
   test("openNextCache()", async () => assertNamesTheDate(await run("name", "openNext")));
 });

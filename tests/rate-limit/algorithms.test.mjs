@@ -94,13 +94,10 @@ test("a full database counts known identifiers, and leaves new ones to the fallb
   assert.equal((await limiter.limit("ada")).allowed, true);
   assert.equal((await limiter.limit("ada")).retryAfter, 60);
   for (const id of ["bob", "eve"])
-    assert.deepEqual(await limiter.limit(id), {
-      allowed: true,
-      remaining: 0,
-      retryAfter: 0,
-      limits: [],
-      failure: "error",
-    });
+    for (const expected of [true, true, false]) {
+      const { allowed, failure } = await limiter.limit(id);
+      assert.deepEqual([allowed, failure], [expected, "error"]);
+    }
   assert.equal(warn.mock.callCount(), 1);
   assert.match(warn.mock.calls[0].arguments[0], /OOM/);
 });
@@ -128,8 +125,7 @@ test("mistakes throw instead of allowing every request", async (t) => {
   await assert.rejects(rateLimiter(slim, valid).limit("ada"), { name: "ReplyError" });
 });
 
-test("ipKey() gives every spelling of an address or IPv6 network one identifier", (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
+test("ipKey() gives every spelling of an address or IPv6 network one identifier, and throws for others", () => {
   const spellings = {
     "192.0.2.1": [" 192.0.2.1", "192.0.2.1:80", "::ffff:192.0.2.1", "::FFFF:c000:201", "64:ff9b::192.0.2.1"],
     "2001:db8:0:100::/56": [
@@ -139,11 +135,11 @@ test("ipKey() gives every spelling of an address or IPv6 network one identifier"
       "2001:db8:0:100::1%eth0",
     ],
     "::/56": ["::", "::1"],
-    unknown: [undefined, null, "", "192.0.2.256", "1::2::3", "192.0.2.1, 192.0.2.2"],
   };
   for (const [key, addresses] of Object.entries(spellings))
     for (const address of addresses) assert.equal(ipKey(address), key);
-  assert.equal(warn.mock.callCount(), 1);
+  for (const address of [undefined, null, "", "192.0.2.256", "1::2::3", "192.0.2.1, 192.0.2.2"])
+    assert.throws(() => ipKey(address), { name: "TypeError", message: /keyGenerator/ });
   assert.equal(ipKey("2001:db8:0:1ff::1", 64), "2001:db8:0:1ff::/64");
   assert.throws(() => ipKey("::1", 129), RangeError);
 });

@@ -78,7 +78,7 @@ for (const [version, Hono] of Object.entries({ Hono4, Hono5 })) {
   });
 
   test(`${version}: a request counts once, however many of the middleware's paths it matches`, async (t) => {
-    const options = { limit: 10, window: "1m", keyGenerator };
+    const options = { limit: 10, window: "1m", keyGenerator, prefix: "shared:" };
     const mounts = {
       "two paths": (app, limit) => app.use("/api", limit).use("/api/*", limit),
       "a sub-application": (app, limit) => app.use(limit).route("/api", new Hono().use(limit)),
@@ -109,7 +109,7 @@ for (const [version, Hono] of Object.entries({ Hono4, Hono5 })) {
   test(`${version}: other counters and costs still count, and each policy has its own name`, async (t) => {
     const other = await open();
     t.after(() => other.close());
-    const options = { limit: 10, window: "1m", keyGenerator };
+    const options = { limit: 10, window: "1m", keyGenerator, prefix: "shared:" };
     const { app } = await start(t, (db) => {
       const byRoute = rateLimit(db, { ...options, keyGenerator: (c) => c.req.routeIndex });
       const changes = [{}, { cost: 2 }, { prefix: "other:" }, { algorithm: "fixed-window" }, { limit: 5 }];
@@ -134,7 +134,7 @@ for (const [version, Hono] of Object.entries({ Hono4, Hono5 })) {
   test(`${version}: one middleware's fallback decides once, and not for another middleware`, async (t) => {
     const onError = t.mock.fn();
     const { db, app } = await start(t, (db) => {
-      const options = { ...LIMIT, keyGenerator, onError };
+      const options = { ...LIMIT, keyGenerator, onError, prefix: "shared:" };
       const lenient = rateLimit(db, options);
       return [lenient, lenient, rateLimit(db, { ...options, fallback: "refuse" })];
     });
@@ -147,6 +147,32 @@ for (const [version, Hono] of Object.entries({ Hono4, Hono5 })) {
     const { headers } = await send(app, "/");
     assert.match(headers.ratelimit, /";r=9{15};t=60;a=9{15};w=60$/);
     assert.match(headers["ratelimit-policy"], /";q=9{15};w=60$/);
+  });
+
+  test(`${version}: by default, a failing database leads to 429 and current headers`, async (t) => {
+    const options = { ...LIMIT, keyGenerator, prefix: "shared:", onError() {} };
+    const { db, app } = await start(t, (db) => [rateLimit(db, options), rateLimit(db, options)]);
+    db.call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1);
+    const responses = [await send(app, "/"), await send(app, "/"), await send(app, "/")];
+    assert.deepEqual(
+      responses.map(({ status, text, headers }) => [status, text, /r=\d/.exec(headers.ratelimit)[0]]),
+      [
+        [200, "run 1", "r=1"],
+        [200, "run 2", "r=0"],
+        [429, "Too many requests\n", "r=0"],
+      ],
+    );
+    assert.ok(responses[2].headers["retry-after"] > 0);
+  });
+
+  test(`${version}: visitors without an address, or with their proxy's, cause an error`, async (t) => {
+    const { app } = await start(t, (db) => [rateLimit(db, LIMIT)]);
+    const headers = { "X-Forwarded-For": "192.0.2.1" };
+    const from = (remoteAddress) =>
+      app.request("https://example.com/", { headers }, { incoming: { socket: { remoteAddress } } });
+    for (const address of [undefined, "127.0.0.1", "::1", "::ffff:10.0.0.1", "fd00::1"])
+      assert.match(await (await from(address)).text(), /keyGenerator/);
+    assert.deepEqual([(await from("192.0.2.2")).status, (await app.request("/")).status], [200, 200]);
   });
 
   test(`${version}: if the database fails, the handler runs or the status is 503`, async (t) => {

@@ -159,6 +159,44 @@ test("a full database keeps counting known identifiers, and stores no new ones",
   assert.equal(await client.dbsize(), 1);
 });
 
+test("while the database is full, the clients of one server share the local counters", async (t) => {
+  const { client, proxy } = await start(t);
+  await client.call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1);
+  const allowed = [];
+  for (let request = 0; request < 3; request++) {
+    const own = await connect(`redis://127.0.0.1:${proxy.port}`);
+    allowed.push((await rateLimiter(own, { ...OPTIONS, limit: 2, onError() {} }).limit("per request")).allowed);
+    await own.close();
+  }
+  assert.deepEqual(allowed, [true, true, false]);
+});
+
+test("while the server is silent or gone, the limit holds and includes the earlier requests", async (t) => {
+  const { proxy, limiter } = await start(t);
+  await limiter().limit("earlier", { cost: 2 });
+  proxy.freeze();
+  const impatient = () => limiter({ timeout: 20, onError() {} });
+  const results = await Promise.all(Array.from({ length: 100 }, () => impatient().limit("earlier")));
+  assert.equal(results.filter(({ allowed }) => allowed).length, 3);
+  await proxy.close();
+  assert.equal((await impatient().limit("earlier")).allowed, false);
+});
+
+test("a wrong type of key, a denied key and a changed password throw, whatever the fallback", async (t) => {
+  const server = await redis();
+  await server.link.call("ACL", "SETUSER", "app", "on", ">secret", "~rate:*", "+@all");
+  const client = await connect(`redis://app:secret@127.0.0.1:${server.port}`);
+  t.after(() => client.close());
+  const decide = (options) => rateLimiter(client, { ...OPTIONS, fallback: "allow", ...options }).limit("ada");
+  await client.rpush("rate:{s/5/3600000:ada}", "a list");
+  await assert.rejects(decide(), { code: "WRONGTYPE" });
+  await assert.rejects(decide({ prefix: "denied:" }), { code: "NOPERM" });
+  await server.link.call("ACL", "SETUSER", "app", "resetpass", ">changed");
+  await server.link.call("CLIENT", "KILL", "USER", "app");
+  await assert.rejects(client.ping(), { code: "WRONGPASS" });
+  await assert.rejects(decide(), { code: "WRONGPASS" });
+});
+
 test("a decision whose reply is lost counts once", async (t) => {
   const { proxy, limiter } = await start(t);
   const cut = proxy.intercept("EVAL", "reply").then(() => proxy.cut());

@@ -75,7 +75,7 @@ app.get("/objects", (c) => c.json([...objects]));
 for (const path of ["*", "/"])
   app.use(
     path,
-    rateLimit((c) => regionalClient(recording, "limits", c.req.raw), OPTIONS),
+    rateLimit((c) => regionalClient(recording, "limits", c.req.raw), { ...OPTIONS, prefix: "rate:" }),
   );
 app.get("/", (c) => c.text("ok"));
 app.get("/socket", () => {

@@ -11,8 +11,8 @@ export type Database = Cachelet | AsyncClient | ((c: Context) => Cachelet | Asyn
 export interface Admission {
   readonly middleware: object;
   readonly id: string;
-  /** The limiter's scope and the cost, or undefined if the fallback decided. */
-  readonly charge: readonly unknown[] | undefined;
+  /** The limiter's scope and the cost, followed by the fallback if that decided. */
+  readonly charge: readonly unknown[];
 }
 
 export interface RequestState {

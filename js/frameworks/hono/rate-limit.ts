@@ -2,14 +2,16 @@
 import type { Context, MiddlewareHandler } from "hono";
 import { isWorkers } from "../../database/requests.js";
 import { connectingIp, ipKey } from "../../rate-limit/address.js";
+import { nameOf } from "../../rate-limit/identity.js";
 import { RateLimiter, type RateLimitResult } from "../../rate-limit/limiter.js";
 import { checkAmount, type RateLimiterOptions, settingsOf } from "../../rate-limit/options.js";
 import { type Database, editableHeaders, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
+import { callerOf, claimCounter, endRegistration, registerCall } from "./rate-limit-calls.js";
 
 /** Options of {@link rateLimit}, which include those of `rateLimiter()`. */
 export type RateLimitOptions = RateLimiterOptions & {
-  /** Returns the identifier. Default: `ipKey()` of the visitor's address, which behind a reverse proxy is the proxy's. */
+  /** Returns the identifier. Default: `ipKey()` of the visitor's address. It is required behind a reverse proxy. */
   keyGenerator?: (c: Context) => string | number | Promise<string | number>;
   /** How much quota a request takes. Default: 1. */
   cost?: number | ((c: Context) => number | Promise<number>);
@@ -23,15 +25,30 @@ interface ServerBindings {
   remoteAddr?: { hostname?: string };
 }
 
+/** The results of `ipKey()` for loopback and private addresses. */
+const PRIVATE_NETWORK = /^(?:10\.|127\.|192\.168\.|172\.(?:1[6-9]|2\d|3[01])\.|::\/|f[cd][\da-f]{2}:)/;
+
+const PROXY_HEADERS = ["X-Forwarded-For", "X-Real-IP", "Forwarded"];
+
 function visitorKey(c: Context): string {
-  // Cloudflare sets these headers. On any other platform, the visitor could choose them.
-  if (isWorkers) return ipKey(connectingIp(c.req.raw));
   const { incoming, remoteAddr } = (c.env ?? {}) as ServerBindings;
-  return ipKey(incoming?.socket?.remoteAddress ?? remoteAddr?.hostname);
+  // Cloudflare sets its headers. On any other platform, the visitor could choose them.
+  const address = isWorkers ? connectingIp(c.req.raw) : (incoming?.socket?.remoteAddress ?? remoteAddr?.hostname);
+  // A call of `app.request()` has no visitor.
+  if (!address && c.req.url.startsWith("http://localhost/")) return "unknown";
+  const key = ipKey(address);
+  if (!isWorkers && PRIVATE_NETWORK.test(key) && PROXY_HEADERS.some((name) => c.req.header(name)))
+    throw new TypeError(
+      'rateLimit() is behind a reverse proxy, so all visitors would share one limit. Read a header that the proxy overwrites, as in keyGenerator: (c) => ipKey(c.req.header("X-Real-IP"))',
+    );
+  return key;
 }
 
-const refuse = (c: Context, { failure }: RateLimitResult): Response =>
-  c.text(failure ? "Service unavailable\n" : "Too many requests\n");
+/** Whether a request was refused without a count, by `fallback: "refuse"`. */
+const isUncounted = ({ limits }: RateLimitResult): boolean => limits.length === 0;
+
+const refuse = (c: Context, result: RateLimitResult): Response =>
+  c.text(isUncounted(result) ? "Service unavailable\n" : "Too many requests\n");
 
 /** The largest integer of a structured field (RFC 9651). A parser rejects the whole header if it has a larger one. */
 const MAX_FIELD_INTEGER = 999_999_999_999_999;
@@ -62,6 +79,7 @@ function addHeaders(headers: Headers, { allowed, retryAfter, limits }: RateLimit
 /**
  * Limits requests, by default per IP address. A refused request gets status 429 and `Retry-After`, and responses get the
  * `RateLimit` and `RateLimit-Policy` headers. A request counts once, even if it matches several of the middleware's paths.
+ * Two calls with equal limits each need a `prefix`, and throw without one.
  *
  * @example
  * app.use("/api/*", rateLimit(db, { limit: 100, window: "1m" }));
@@ -71,7 +89,11 @@ export function rateLimit(db: Database, options: RateLimitOptions): MiddlewareHa
   const settings = settingsOf("rateLimit", limiterOptions);
   const clientOf = clientSource("rateLimit", db);
   if (typeof cost !== "function") checkAmount("cost", cost);
+  // Each call has its own function objects, so functions are compared by their source.
+  const signature = nameOf(typeof db === "function" ? String(db) : db, String(keyGenerator), settings.rules.join());
+  const call = limiterOptions.prefix === undefined ? registerCall(callerOf(rateLimit), signature) : undefined;
   return async function middleware(c, next) {
+    endRegistration();
     const limiter = new RateLimiter(clientOf(c), settings);
     const id = await keyGenerator(c);
     const admissions = (stateOf(c).admissions ??= []);
@@ -79,16 +101,17 @@ export function rateLimit(db: Database, options: RateLimitOptions): MiddlewareHa
     if (earlier.some((admission) => admission.middleware === middleware)) return next();
 
     const amount = typeof cost === "function" ? await cost(c) : cost;
-    // Another call of rateLimit() with the same options uses the same counter.
-    const charge = [...limiter.scope, amount];
-    if (earlier.some((admission) => admission.charge?.every((value, at) => value === charge[at]))) return next();
+    // Another call of rateLimit() may have charged the same counter. A fallback decides only for calls that have chosen it.
+    const charge = [...limiter.scope, amount, settings.fallback];
+    if (earlier.some((admission) => admission.charge.every((value, at) => value === charge[at]))) return next();
 
+    if (call) claimCounter(call, limiter.counterName(id), c);
     const result = await limiter.limit(id, { cost: amount });
     if (result.allowed) {
-      admissions.push({ middleware, id: String(id), charge: result.failure ? undefined : charge });
+      admissions.push({ middleware, id: String(id), charge: result.failure ? charge : charge.slice(0, -1) });
       await next();
     } else {
-      c.status(result.failure ? 503 : 429);
+      c.status(isUncounted(result) ? 503 : 429);
       c.res = await onRefused(c, result);
     }
     // An upgrade response cannot be copied, and a missing response is for Hono to report.
