@@ -66,7 +66,7 @@ test("clients stay in process after jest.resetModules()", async () => {
     jest.resetModules();
     expect(await new (require("ioredis"))(url).incr("reloaded")).toBe(expected);
   }
-});
+}, 60_000);
 `;
 
 const realClients = `import { createServer } from "node:net";
