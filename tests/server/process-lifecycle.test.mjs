@@ -13,7 +13,7 @@ import { isRunning, isZombie, startTime } from "../js/ps.mjs";
 import { sleep, until } from "../support/wait.mjs";
 import { sampledTest } from "../memory/support/selection.mjs";
 
-const test = sampledTest(/^Ctrl-C/, /does not reap/, /shutdown-on-sigterm/);
+const test = sampledTest(/^Ctrl-C/, /arrives twice/, /does not reap/, /shutdown-on-sigterm/);
 
 const deno = process.env.CACHELET_DENO ?? "node_modules/.bin/deno";
 const root = mkdtempSync(join(tmpdir(), "cachelet-processes-"));

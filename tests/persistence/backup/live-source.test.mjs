@@ -22,7 +22,7 @@ import { relabelled } from "./relabelled.mjs";
 import { BINARY_KEY, library } from "./sample-data.mjs";
 import { fails, run, succeeds } from "./transfer.mjs";
 
-const test = sampledTest(/size and rate limits/, /vanish, repeat or change/, /own credentials/);
+const test = sampledTest(/size and rate limits/, /vanish, repeat or change/, /own credentials/, /is incomplete/);
 
 const { servers, redis } = servedRedis();
 const jsonModule = await redisJsonModule();

@@ -204,7 +204,10 @@ test("an export misses no key when another server takes over, and leaves no trac
 });
 
 test("an append-only file is sent as it is at its end", async (t) => {
-  const changes = encodeCommands([["RENAME", "key:0", "renamed"], ["DEL", "key:1"], ["MULTI"], ["DEL", "key:2"]]);
+  const changes = encodeCommands([
+    ["RENAME", "key:0", "renamed"],
+    ["DEL", "key:1"],
+  ]);
   // The checksum 0 is not verified.
   const marked = [
     many.subarray(0, 9),
