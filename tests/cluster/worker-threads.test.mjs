@@ -81,7 +81,7 @@ test("stored data survives a restart on different ports", async () => {
   await Promise.all(names.map((name) => io.set(name, "1")));
   io.disconnect();
   assert.equal(await first.stop("SIGINT"), 0);
-  assert.deepEqual(readdirSync(`${dir}/cachelet-data`), ["worker-1", "worker-2"]);
+  assert.deepEqual(readdirSync(`${dir}/cachelet-data`), [".lock-1", "worker-1", "worker-2"]);
 
   const second = await start(2, ...args);
   const again = clusterClient(second);
