@@ -170,10 +170,19 @@ export async function verify(directory, { cookie }) {
   same("unstorage: raw item", [...((await storage.getItemRaw("docs:bytes")) ?? [])], BYTES);
 
   const post = async (language) => (await request("/posts/1", { "Accept-Language": language })).text;
-  // These entries may hold a visitor's data, so they are misses.
-  same("Hono: vary", [await post("en"), await post("de")], ["current en", "current de"]);
+  same(
+    "Hono: vary",
+    [await post("en"), await post("de"), await post("fr")],
+    ["released en", "released de", "current fr"],
+  );
+  await createCache(db, { prefix: "hono:cache:" }).deleteByTag("posts");
+  same("Hono: tags", await post("en"), "current en");
   const { body, headers } = await request("/image");
-  same("Hono: binary response", [[...body], headers.etag, headers.age], [BYTES, "current", undefined]);
+  same(
+    "Hono: binary response",
+    [[...body], headers["content-type"], headers.etag, headers.age],
+    [BYTES, "image/png", "released", "600"],
+  );
   const me = async () => JSON.parse((await request("/me", { cookie })).text);
   same("Hono: session", await me(), ["ada", JSON_VALUES]);
   await request("/rename", { cookie });
