@@ -21,6 +21,7 @@ import { StorageError } from "../errors/index.js";
 import type { InstantStorage, Limits, Operation, Reclaimer, Store } from "./adapter.js";
 import { check, closed, Owners } from "./internal/contract.js";
 import { HEAD, ObjectTable } from "./internal/object-table.js";
+import { failCommit } from "./internal/fail-commit.js";
 import { OpenTransaction } from "./internal/open-transaction.js";
 import { RedoLog } from "./internal/redo-log.js";
 import { ROLLED_BACK, RollbackGuard } from "./internal/rollback-guard.js";
@@ -44,8 +45,11 @@ export interface ObjectStorage {
 const owners = new Owners<ObjectStorage, SqlStore>();
 
 /**
- * Objects in a Durable Object's own storage: `durableObject(ctx.storage)`. Once a write was rolled back, the store takes no more, and
- * calls `onRollback`: `ctx.abort` there has the object start again with what is stored.
+ * Objects in a Durable Object's own storage: `durableObject(ctx.storage)`. If the application rolls back a write that cannot be
+ * repeated, the next command fails, and the object restarts from its stored data.
+ *
+ * `onRollback` replaces that restart. With `(reason) => ctx.abort(reason)`, callers see the reason, and a full store can also compact
+ * itself and evict keys.
  */
 export function durableObject(storage: ObjectStorage, options: { onRollback?: (why: string) => void } = {}): InstantStorage {
   checkOptions("durableObject", options, { onRollback: 1 });
@@ -108,9 +112,8 @@ class SqlStore implements Store {
   readonly #space: SpaceLimit;
   /** The total length of the objects, until the next write. */
   #objectBytes: number | undefined;
-  /** Whether there is an `onRollback`. Without it, a full database is left to SQLite, which rolls back the turn. */
+  /** Whether there is an `onRollback`. The default needs free space, so it leaves a full database to SQLite, which rolls back the turn. */
   readonly #canRestart: boolean;
-  #isRestartDue = false;
   #onRolledBack: ((reason: string) => void) | undefined;
   #reader: RowReader | undefined;
   #isReleaseQueued = false;
@@ -118,7 +121,7 @@ class SqlStore implements Store {
 
   constructor(storage: ObjectStorage, onRollback: ((why: string) => void) | undefined) {
     this.#storage = storage;
-    this.#guard = new RollbackGuard(this.description, onRollback);
+    this.#guard = new RollbackGuard(this.description, onRollback ?? ((reason) => failCommit(storage.sql, reason)));
     this.#sql = RedoLog.of(storage);
     this.#sql.onLost = () => {
       if (this.#isClosed) return;
@@ -168,10 +171,8 @@ class SqlStore implements Store {
         this.openTransaction = transaction.outer;
         transaction.end(isCommitted && isIntact);
       }
-      if (isIntact) return;
-      this.#reportRollback();
-      // The request that has rolled back may still succeed.
-      this.#isRestartDue = this.#canRestart;
+      // The restart waits for the next command, so the request that has rolled back may still succeed.
+      if (!isIntact) this.#reportRollback();
     };
   }
 
@@ -181,9 +182,7 @@ class SqlStore implements Store {
   }
 
   verify(): void {
-    if (!this.#isRestartDue || this.#isClosed) return;
-    this.#isRestartDue = false;
-    this.#guard.check();
+    if (this.#guard.hasFailed && !this.#isClosed) this.#guard.check();
   }
 
   confirm(): undefined {

@@ -48,10 +48,10 @@ for (const method of ["transactionSync", "transaction"]) {
   test(`a write in a ${method}() that rolls back leaves a whole value`, () => run("writesInRollbacks", method, true));
   test(`without maxstorage, ${method}() rolls back no earlier write`, () => run("writesInRollbacks", method, false));
   test(`a setting survives the rollback of ${method}()`, () => run("settingsInRollbacks", method));
-  test(`without onRollback, no write succeeds after a lost ${method}()`, () => run("retryWithoutRestart", method));
+  test(`without onRollback, a lost ${method}() restarts the object`, () => run("restartWithoutOnRollback", method));
 }
-test("without onRollback and a log, no write succeeds after a rollback", () =>
-  run("retryWithoutRestart", "transaction", { appendonly: "no" }));
+test("without onRollback and a log, a rollback restarts the object", () =>
+  run("restartWithoutOnRollback", "transaction", { appendonly: "no" }));
 test("a command that repeats a rolled-back one is stored", () => run("retryAfterRollback"));
 test("a synchronous client acknowledges nothing after a rollback", () => run("retryWithSameClient"));
 test("nested transactions roll back only the application's rows", () => run("nestedRollbacks"));

@@ -16,7 +16,7 @@ export const ROLLED_BACK = "an earlier write was rolled back";
 
 export class RollbackGuard {
   readonly #description: string;
-  readonly #onRollback: ((why: string) => void) | undefined;
+  readonly #onRollback: (why: string) => void;
   #last: Change | undefined;
   /** The write to another subject before that, in case the last one is deleted. */
   #previous: Change | undefined;
@@ -24,7 +24,7 @@ export class RollbackGuard {
   #deletion: (() => boolean) | undefined;
   #failure: string | undefined;
 
-  constructor(description: string, onRollback: ((why: string) => void) | undefined) {
+  constructor(description: string, onRollback: (why: string) => void) {
     this.#description = description;
     this.#onRollback = onRollback;
   }
@@ -63,7 +63,7 @@ export class RollbackGuard {
   /** Like {@link refuse}, and asks for the restart. */
   fail(reason: string): never {
     const message = this.refuse(reason);
-    this.#onRollback?.(message);
+    this.#onRollback(message);
     throw new StorageError(message);
   }
 

@@ -77,7 +77,7 @@ const SCENARIOS = {
     same(await object.client.get("session"), "ada", "the session");
   },
 
-  async retryWithoutRestart(env, method, config) {
+  async restartWithoutOnRollback(env, method, config) {
     const object = new Subject(env.Plain, { config: { appendfsync: "always", ...config } });
     await object.inside((db) => (db.set("session", "ada"), db.durable()));
     const rollbacks = {
@@ -93,13 +93,13 @@ const SCENARIOS = {
           range(100).forEach((index) => db.set("page", text(index, 100_000)));
         }),
     };
-    await isAcknowledged(object.inside(rollbacks[method]), /rolled back/);
-    const succeeds = (work, reason) => isAcknowledged(object.inside(work), reason);
-    same(await succeeds((db) => db.del("session"), /MISCONF.*rolled back/), false, "the repeated DEL");
-    same(await succeeds((db) => db.durable(), /rolled back/), false, "durable()");
-    same(await object.inside((db) => db.get("other")), null, "a read");
-    await object.restart();
-    same(await object.inside((db) => db.del("session")), 1, "DEL after a restart");
+    const succeeds = (work) => isAcknowledged(object.inside(work), /rolled back/);
+    const read = (db) => db.get("session");
+    if (await succeeds(rollbacks[method])) same(await succeeds(read), false, "the read that finds the rollback");
+    same([await object.inside(read), object.starts], ["ada", 2], "the value and the number of starts");
+    same(await object.inside((db) => db.del("session")), 1, "the repeated DEL");
+    const tables = (db, { sql }) => sql.exec("SELECT name FROM sqlite_master WHERE name LIKE 'cachelet%'").toArray();
+    same(await object.inside(tables), [{ name: "cachelet" }], "the tables");
   },
 
   async nestedRollbacks(env) {
