@@ -80,20 +80,16 @@ export function settingsTests(object, { url, port, token }) {
 
     test("hold no secret in clear", async () => {
       const stub = configured({ config: { requirepass: "clear-1", masterauth: "clear-2" }, token: undefined });
-      await stub.call(
-        "CONFIG",
-        "SET",
-        "requirepass",
-        "clear-3",
-        "masterauth",
-        "clear-4",
-        "tls-key-file-pass",
-        "clear-5",
-      );
+      await stub.call("CONFIG", "SET", "requirepass", "clear-3");
+      for (const name of ["masterauth", "tls-key-file-pass"])
+        await assert.rejects(
+          stub.call("CONFIG", "SET", name, "clear-4"),
+          new RegExp(`Set ${name} in the class's config`),
+        );
+      assert.equal(await get(stub, "masterauth"), "clear-2");
       await stub.call("ACL", "SETUSER", "ann", ">clear-6");
       const stored = JSON.stringify(await stub.sql("SELECT * FROM cachelet_settings"));
       assert.deepEqual([stored.includes("clear-"), stored.includes(sha256("clear-3"))], [false, true]);
-      assert.match(await stub.warnings(), /CONFIG SET masterauth lasts only until the object sleeps/);
       await stub.redeploy();
       assert.deepEqual([await accepts(stub, "clear-3"), await accepts(stub, "clear-1")], [true, false]);
       assert.deepEqual([await get(stub, "requirepass"), await get(stub, "masterauth")], ["", "clear-2"]);
@@ -135,6 +131,36 @@ export function settingsTests(object, { url, port, token }) {
       assert.deepEqual(await stub.call("ACL", "USERS"), ["ann", "bob", "default"]);
     });
 
+    test("override the constructor's users, until the constructor defines them differently", async () => {
+      const users = ["ann", "bob", "default"];
+      const release = (password) => ({ atStart: users.map((name) => ["ACL", "SETUSER", name, "on", `>${password}`]) });
+      const stub = configured(release("one"));
+      const logins = (password) => Promise.all(users.map((name) => accepts(stub, name, password)));
+      await stub.call("ACL", "DELUSER", "ann");
+      await stub.call("ACL", "SETUSER", "bob", "off");
+      await stub.call("CONFIG", "SET", "requirepass", "changed");
+      await stub.redeploy();
+      assert.deepEqual(await logins("one"), [false, false, false]);
+      assert.deepEqual(await logins("changed"), [false, false, true]);
+      await stub.redeploy(release("two"));
+      assert.deepEqual(await logins("two"), [true, true, true]);
+      assert.deepEqual(await logins("one"), [false, false, false]);
+    });
+
+    test("override a user of the constructor that was stored before the constructor defined it", async () => {
+      const release = (password) => ({ atStart: [["ACL", "SETUSER", "ann", "on", `>${password}`]] });
+      const stub = configured();
+      await stub.call("ACL", "SETUSER", "ann", "+get");
+      await stub.redeploy(release("one"));
+      await stub.call("ACL", "DELUSER", "ann");
+      for (let restarts = 0; restarts < 2; restarts++) {
+        await stub.redeploy();
+        assert.equal(await accepts(stub, "ann", "one"), false);
+      }
+      await stub.redeploy(release("two"));
+      assert.equal(await accepts(stub, "ann", "two"), true);
+    });
+
     test("are cleared by deleteAll(), in memory too", async () => {
       const stub = configured({ config: { hz: 11, requirepass: "one" } });
       const state = async () => [await stub.call("CONFIG", "GET", "*"), await stub.call("ACL", "LIST")];
@@ -143,7 +169,7 @@ export function settingsTests(object, { url, port, token }) {
       await stub.call("CONFIG", "SET", "hz", 20, "requirepass", "two", "min-replicas-to-write", 1);
       await stub.call("ACL", "SETUSER", "ann");
       await stub.redeploy();
-      await stub.call("CONFIG", "SET", "hz", 30, "appendonly", "no", "masterauth", "x");
+      await stub.call("CONFIG", "SET", "hz", 30, "appendonly", "no");
       await stub.call("ACL", "SETUSER", "bob");
       await stub.wipe();
       assert.deepEqual([await state(), await stub.call("DBSIZE"), await tables(stub)], [initial, 0, []]);

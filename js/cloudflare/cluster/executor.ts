@@ -14,6 +14,7 @@ import type { Reply } from "../../resp/codec.js";
 import type { SyncState } from "../sync-token.js";
 import { asksForHistory, historyPlan } from "./history.js";
 import { taggedCommand } from "./ratelimit-keys.js";
+import { changesSettings } from "./settings-changes.js";
 import type { Replicas, ShardOptions, View } from "./view.js";
 
 /** Commands that a replica can answer. */
@@ -132,10 +133,7 @@ export class ClusterExecutor extends ShardedExecutor<number> {
     const send = () => {
       if (!isClusterWide)
         return atomic ? this.route(commands, true, binary) : this.runPipeline(commands, binary, [], onBlocked);
-      // Such a transaction is allowed only with a single shard, so the number of shards must be current.
-      return atomic
-        ? view.refresh().then(() => this.route(commands, true, binary))
-        : this.#inParts(commands, binary, onBlocked);
+      return atomic ? this.#onOnlyShard(commands, binary) : this.#inParts(commands, binary, onBlocked);
     };
     const run = () => (view.isUnconfirmed ? view.confirmRouting().then(send) : send());
     // Later commands wait for the first one's confirmation, and are then sent together.
@@ -147,6 +145,15 @@ export class ClusterExecutor extends ShardedExecutor<number> {
       void barrier.then(() => this.#barrier === barrier && (this.#barrier = undefined));
     }
     return this.track(commands, replies);
+  }
+
+  /** A cluster-wide command is allowed in a transaction only with a single shard, so the number of shards must be current. */
+  async #onOnlyShard(commands: readonly Args[], binary: boolean): Promise<Reply[] | null> {
+    const { moves } = await this.#view.refresh();
+    // A transaction is never repeated on a shard that has joined meanwhile.
+    if (moves.length > 0 && commands.some(changesSettings))
+      throw new ReplyError("CROSSSLOT settings apply to all shards. Change them outside a transaction");
+    return this.route(commands, true, binary);
   }
 
   /** Runs consecutive commands of a pipeline, of which only the last may be for the whole cluster. */
@@ -183,7 +190,11 @@ export class ClusterExecutor extends ShardedExecutor<number> {
           throw new ReplyError("ERR the shards disagree about their slots. Restore all objects to the same time");
         ({ changes } = known);
         const [renewed] = await this.scatter.run([args], binary, commands.slice(0, at + 1), onBlocked);
-        if (!isOfShardState || isRepeatable(args)) replies[replies.length - 1] = renewed!;
+        // A second ACL DELUSER counts no users.
+        const keepsFirst = changesSettings(args)
+          ? ![replies.at(-1), renewed].some((reply) => reply instanceof ReplyError)
+          : isOfShardState && !isRepeatable(args);
+        if (!keepsFirst) replies[replies.length - 1] = renewed!;
       }
       parts.push(replies);
       from = at + 1;

@@ -24,6 +24,7 @@ import type { BackupStatus } from "../backup/status.js";
 import { discardHotKeys } from "../object/hot-keys.js";
 import { asBytesOrStream, asRpcReplies } from "../object/replies.js";
 import { RevocationTable } from "../object/revocations.js";
+import type { Settings } from "../object/settings.js";
 import type { RpcReplies } from "../rpc.js";
 import { clusterSource } from "./backup-source.js";
 import { ClusterMap, type MapState, type Wake } from "./map.js";
@@ -83,6 +84,7 @@ export interface MemberHost extends BatchHost {
   readonly id: unknown;
   readonly instance: Instance;
   readonly scoped: ScopedHub;
+  readonly settings: Settings;
   /** Opens another engine, which stores and evicts nothing. */
   openInMemory(): Instance;
   /** Ensures that the alarm fires at this time or earlier. */
@@ -261,14 +263,15 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   }
 
   /**
-   * Pulls a batch. A shard without slots receives no FUNCTION LOAD, so it gets the libraries along with its first
-   * slots.
+   * Pulls a batch. A shard without slots receives no FUNCTION LOAD, CONFIG SET or ACL command, so it gets the libraries
+   * and settings along with its first slots. See settings-changes.ts.
    */
   async #pullFrom(other: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
     const batch = await this.#stubOf(other).cacheletCluster(this.#cluster, "pull", other, table, pull);
     const shard = this.#shard!;
-    if (batch?.functions && rangesOf(shard.table, shard.index).length === 0)
-      await this.#call("FUNCTION", "RESTORE", batch.functions, "FLUSH");
+    const isJoining = rangesOf(shard.table, shard.index).length === 0;
+    if (batch?.settings && isJoining) this.#host.settings.adopt(batch.settings);
+    if (batch?.functions && isJoining) await this.#call("FUNCTION", "RESTORE", batch.functions, "FLUSH");
     if (batch?.revocations) new RevocationTable(this.#host.storage).addAll(batch.revocations);
     if (batch?.hotKeys) this.#takeHotKeys(batch.hotKeys, pull.move);
     return batch;
@@ -532,14 +535,15 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     // Only a last pull can begin a hold. See shard-batches.ts.
     const give = () => shard.give(table, pull);
     const batch = pull.isLast ? await this.#host.queue.inTurn(give) : give();
-    return batch?.attempt === undefined
-      ? batch
-      : {
-          ...batch,
-          functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array,
-          revocations: new RevocationTable(this.#host.storage).list(),
-          hotKeys: this.#host.instance.door.rarely((engine) => engine.export_hot_keys()),
-        };
+    const { settings, storage, instance } = this.#host;
+    if (batch?.attempt === undefined) return batch?.number === 1 ? { ...batch, settings: settings.export() } : batch;
+    return {
+      ...batch,
+      functions: (await this.#call("FUNCTION", "DUMP")) as Uint8Array,
+      revocations: new RevocationTable(storage).list(),
+      hotKeys: instance.door.rarely((engine) => engine.export_hot_keys()),
+      settings: settings.export(),
+    };
   }
 
   async table(wake?: Wake): Promise<SlotTable> {

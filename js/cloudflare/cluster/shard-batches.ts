@@ -12,6 +12,7 @@ import type { CallQueue } from "../object/call-queue.js";
 import { withOwnKeys } from "./own-keys.js";
 import type { Run } from "./peers.js";
 import { type ReplyWindow, WindowFiller } from "./reply-window.js";
+import { changesSettings } from "./settings-changes.js";
 import type { Shard } from "./shard.js";
 import type { EngineSlots } from "./slots.js";
 import type { SlotTable } from "./table.js";
@@ -82,7 +83,9 @@ export class ShardBatches {
     if (!settled || commands.length === 0)
       return { ...(await this.#host.run(commands, resp2, filler?.stopsAt)), table };
     // This also keeps later batches behind one that was stopped for its size.
-    if (this.#heldBytes > MAX_BUFFERED_BYTES || slotsOf(commands).some((slot) => this.#waitingSlots.has(slot))) {
+    const isBehindOthers =
+      this.#heldBytes > MAX_BUFFERED_BYTES || slotsOf(commands).some((slot) => this.#waitingSlots.has(slot));
+    if (isBehindOthers || commands.some(changesSettings)) {
       this.#noteWaiting(settled, commands, 0);
       return { replies: [], table, resumesAfter: settled };
     }

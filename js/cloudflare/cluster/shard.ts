@@ -2,6 +2,7 @@
 // imports slots from them. map.ts lists the steps of a move.
 import type { Revocation } from "../../http/scoped/revocation.js";
 import { doublingDelay } from "../../timing/backoff.js";
+import type { SettingRow } from "../object/settings-table.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Wake } from "./map.js";
 import type { Report } from "./map-recovery.js";
@@ -64,6 +65,8 @@ export interface Batch {
   readonly revocations?: readonly Revocation[];
   /** The session of HOTKEYS, which is empty if there is none. It also accompanies `attempt`. */
   readonly hotKeys?: Uint8Array | undefined;
+  /** The stored parameters and users. They accompany the first batch and `attempt`. Earlier releases omit them. */
+  readonly settings?: readonly SettingRow[];
 }
 
 /** A request for the next batch. The target has stored `batches` batches of the export `source`. */

@@ -168,6 +168,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
           return await work();
         } finally {
           this.#initializers--;
+          this.#settings?.restoreConstructedUsers();
         }
       }) as Promise<T>;
   }
@@ -336,6 +337,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
         id: ctx.id,
         instance: db.instance,
         scoped: this.#scoped.hub,
+        settings: this.#settings!,
         openInMemory: () => {
           const { instance } = openSync({ memoryLimit: this.memoryLimit, config: { maxmemory: 0 } });
           // A timer would keep the object awake.

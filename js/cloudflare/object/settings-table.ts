@@ -2,7 +2,8 @@
 //
 //   kind        name               value                       class_value
 //   parameter   maxmemory          16777216                    the class's value at the time, or NULL
-//   user        ann                on #<SHA-256> ~* +@all      for `default`, the hash of the class's requirepass
+//   user        ann                on #<SHA-256> ~* +@all      the constructor's rules for it, or for `default`
+//                                  or empty, if deleted        the hash of the class's requirepass
 //   alarm       application        the time, or Infinity       NULL
 //   replica     backoff            the engine's state          NULL
 //   hotkeys     session            a BLOB from the engine      NULL
@@ -45,7 +46,7 @@ export class SettingsTable {
 
   /** Returns all rows, or those of one kind. Throws if a newer release wrote any of them. */
   read(kind?: SettingRow["kind"]): SettingRow[] {
-    if (!this.#exists()) return [];
+    if (!this.exists()) return [];
     const select = "SELECT * FROM cachelet_settings";
     return (kind ? this.#query(`${select} WHERE kind = ?`, kind) : this.#query(select)).map((row) => {
       if (Number(row["version"]) > VERSION) {
@@ -58,12 +59,12 @@ export class SettingsTable {
   }
 
   put({ kind, name, value, classValue }: SettingRow<string | Uint8Array>): void {
-    if (!this.#exists()) this.#query(CREATE);
+    if (!this.exists()) this.#query(CREATE);
     this.#query(UPSERT, kind, name, value, classValue);
   }
 
   delete(kind: SettingRow["kind"], name: string): void {
-    if (this.#exists()) this.#query("DELETE FROM cachelet_settings WHERE kind = ? AND name = ?", kind, name);
+    if (this.exists()) this.#query("DELETE FROM cachelet_settings WHERE kind = ? AND name = ?", kind, name);
   }
 
   /** Runs `work`, and undoes its writes if it throws. */
@@ -76,7 +77,7 @@ export class SettingsTable {
     afterRollback(this.#storage, countWrites, repair);
   }
 
-  #exists(): boolean {
+  exists(): boolean {
     return this.#query(EXISTS).length > 0;
   }
 

@@ -2,6 +2,9 @@
 //
 // The engine reports each change before it replies, so the row is committed with the turn's other writes, and other
 // commands pay nothing. A row also records the class's value at that time. Once that differs, the class wins.
+//
+// A user that the class's constructor defines is part of the class. Its row, which is empty if it was deleted, applies only
+// once the constructor has defined it in the same way again.
 import { messageOf } from "../../database/store/errors.js";
 import type { Door } from "../../engine/door.js";
 import { warnOnce } from "../../errors/options.js";
@@ -30,6 +33,12 @@ const changesOf = (fields: readonly string[]): Change[] =>
     return { kind, name, value, previous } as Change;
   });
 
+/** Stands for the constructor's rules if it has added them to a stored user. The next start sees them alone. */
+const UNKNOWN_RULES = "unknown rules";
+
+/** Rules have spaces, unlike the hash of the class's password. */
+const overridesConstructor = ({ classValue }: SettingRow): boolean => classValue?.includes(" ") ?? false;
+
 export class Settings {
   readonly #table: SettingsTable;
   readonly #config: Config;
@@ -42,11 +51,18 @@ export class Settings {
   readonly #initial = new Map<string, string>();
   /** The names of changed users, quoted as in a directive. */
   readonly #users = new Set<string>();
+  /** The rules of the users that the constructor has defined. */
+  readonly #classUsers = new Map<string, string>();
+  /** Those of them that had been restored before. */
+  readonly #mixedUsers = new Set<string>();
+  /** The rows of users that wait for the constructor's definition. */
+  readonly #deferred = new Set<SettingRow>();
   readonly #overridden: SettingRow[] = [];
   /** The last stored change of each setting since the object started. */
   readonly #changes = new Map<string, Change>();
   #writes = 0;
-  #isResetting = false;
+  /** Set during commands that only bring the engine in line with the table. */
+  #isRestoring = false;
 
   /** `config` holds the class's values. Throws if a newer release stored the settings. */
   constructor(table: SettingsTable, config: Config) {
@@ -63,9 +79,25 @@ export class Settings {
         this.#classConfig.set(engine.canonical_name(name) ?? name, String(value));
       if (this.#classPassword) this.#classPasswordHash = engine.password_hash(encode(this.#classPassword));
     });
-    for (const row of this.#stored) {
+    this.#restoreRows(this.#stored);
+  }
+
+  #restoreRows(rows: readonly SettingRow[]): void {
+    for (const row of rows) {
       if (row.kind === "parameter") this.#restoreParameter(row);
+      else if (row.kind === "user" && overridesConstructor(row)) this.#deferred.add(row);
       else if (row.kind === "user") this.#restoreUser(row);
+    }
+  }
+
+  /** Applies the stored changes to the users that the constructor has defined so far. */
+  restoreConstructedUsers(): void {
+    for (const row of this.#deferred) {
+      const rules = this.#classUsers.get(row.name);
+      if (!rules || (row.classValue !== rules && row.classValue !== UNKNOWN_RULES)) continue;
+      this.#deferred.delete(row);
+      this.#restoreUser(row);
+      if (row.classValue !== this.#classValueOfUser(row.name)) this.#store([{ ...row, kind: "user", previous: "" }]);
     }
   }
 
@@ -77,15 +109,50 @@ export class Settings {
    */
   start(isConstructing: () => boolean): void {
     let isStarted = false;
-    const store = (fields: string[]) => (isStarted && isConstructing() ? undefined : this.#store(changesOf(fields)));
+    const store = (fields: string[]) => {
+      if (this.#isRestoring) return undefined;
+      const changes = changesOf(fields);
+      if (!isStarted || !isConstructing()) return this.#store(changes);
+      for (const change of changes) if (change.kind === "user") this.#noteClassUser(change);
+      return undefined;
+    };
     this.#door.rarely((engine) => engine.set_settings_store(store));
+    this.#yieldToClass();
+    isStarted = true;
+    persistHotKeys(this.#door, this.#table, this.#stored.splice(0));
+  }
+
+  #noteClassUser({ name, value }: Change): void {
+    this.#classUsers.set(name, value);
+    if (this.#users.has(name)) this.#mixedUsers.add(name);
+  }
+
+  /** Replaces the rows whose values have changed in the class. */
+  #yieldToClass(): void {
     for (const { kind, name } of this.#overridden.splice(0)) {
       // A new password in the class replaces the default user's passwords, but not its permissions.
       if (kind === "user") this.#command("CONFIG", "SET", "requirepass", this.#classPassword);
       else this.#table.delete(kind, name);
     }
-    isStarted = true;
-    persistHotKeys(this.#door, this.#table, this.#stored.splice(0));
+  }
+
+  /** The stored parameters and users, for {@link adopt}. */
+  export(): SettingRow[] {
+    return [...this.#table.read("parameter"), ...this.#table.read("user")];
+  }
+
+  /** Replaces the stored parameters and users with those of another object of the class. Changes nothing if it cannot store them. */
+  adopt(rows: readonly SettingRow[]): void {
+    const own = this.export();
+    if (JSON.stringify(own) === JSON.stringify(rows)) return;
+    this.#table.atomically(() => {
+      for (const { kind, name } of own) this.#table.delete(kind, name);
+      for (const row of rows) this.#table.put(row);
+    });
+    this.#revert();
+    this.#restoreRows(rows);
+    this.restoreConstructedUsers();
+    this.#yieldToClass();
   }
 
   /** Stores changes again that the application has rolled back, because they still apply in memory. */
@@ -99,21 +166,35 @@ export class Settings {
 
   /** Returns the engine to the class's settings, after `deleteAll()` has dropped the table. */
   reset(): void {
-    for (const [name, value] of this.#initial) this.#door.configure(name, [value]);
     discardHotKeys(this.#door);
+    this.#revert();
+  }
+
+  #revert(): void {
+    for (const [name, value] of this.#initial) this.#door.configure(name, [value]);
     this.#initial.clear();
     this.#changes.clear();
-    if (this.#users.delete(DEFAULT_USER)) {
+    this.#deferred.clear();
+    if (this.#users.has(DEFAULT_USER)) {
       this.#configureUser(DEFAULT_USER, INITIAL_DEFAULT_USER);
       this.#door.configure("requirepass", [this.#classPassword]);
     }
-    this.#isResetting = true;
-    try {
-      for (const name of this.#users) this.#command("ACL", "DELUSER", ...this.#words(name));
-    } finally {
-      this.#isResetting = false;
+    for (const name of this.#users) {
+      const rules = !this.#mixedUsers.has(name) && this.#classUsers.get(name);
+      if (rules) this.#configureUser(name, rules);
+      else if (name !== DEFAULT_USER) this.#changeUser("DELUSER", name);
     }
     this.#users.clear();
+  }
+
+  /** Runs an ACL command with the words of a directive, and stores nothing. */
+  #changeUser(subcommand: "SETUSER" | "DELUSER", line: string): void {
+    this.#isRestoring = true;
+    try {
+      this.#command("ACL", subcommand, ...this.#words(line));
+    } finally {
+      this.#isRestoring = false;
+    }
   }
 
   get #classPassword(): string {
@@ -124,6 +205,12 @@ export class Settings {
   #classValue(name: string, initial: string): string | null {
     // `maxmemory` follows the class's `memoryLimit` unless `config` sets it.
     return this.#classConfig.has(name) || name === "maxmemory" ? initial : null;
+  }
+
+  #classValueOfUser(name: string): string | null {
+    const rules = this.#classUsers.get(name);
+    if (rules) return this.#mixedUsers.has(name) ? UNKNOWN_RULES : rules;
+    return name === DEFAULT_USER ? this.#classPasswordHash : null;
   }
 
   #restoreParameter(row: SettingRow): void {
@@ -146,8 +233,10 @@ export class Settings {
     try {
       // CONFIG GET must not show a password that has been replaced.
       if (isDefault && !value.includes(`#${this.#classPasswordHash}`)) this.#door.configure("requirepass", [""]);
-      this.#configureUser(name, value);
-      if (isDefault && row.classValue !== this.#classPasswordHash) this.#overridden.push(row);
+      if (value === "") this.#changeUser("DELUSER", name);
+      else this.#configureUser(name, value);
+      if (isDefault && !overridesConstructor(row) && row.classValue !== this.#classPasswordHash)
+        this.#overridden.push(row);
     } catch (error) {
       // Falling back to the initial default user would let everyone in.
       this.#configureUser(name, "off");
@@ -159,10 +248,10 @@ export class Settings {
 
   /** Returns the reason if the changes could not be stored, which makes the engine undo them. */
   #store(changes: readonly Change[]): string | undefined {
-    if (this.#isResetting) return undefined;
+    const credential = changes.find(({ kind }) => kind === "credential");
+    if (credential) return `a Durable Object stores no credentials. Set ${credential.name} in the class's config`;
     for (const { kind, name, previous } of changes) {
       if (kind === "user") this.#users.add(name);
-      else if (kind === "credential") this.#initial.set(name, this.#classConfig.get(name) ?? "");
       else if (!this.#initial.has(name)) this.#initial.set(name, previous);
     }
     try {
@@ -179,15 +268,11 @@ export class Settings {
   }
 
   #write({ kind, name, value }: Change): void {
-    if (kind === "credential") {
-      warnOnce(
-        `CONFIG SET ${name} lasts only until the object sleeps, because credentials are not stored. Set it in the class's config`,
-      );
-    } else if (kind === "user") {
-      const classValue = name === DEFAULT_USER ? this.#classPasswordHash : null;
-      if (value === "") this.#table.delete(kind, name);
+    if (kind === "user") {
+      const classValue = this.#classValueOfUser(name);
+      if (value === "" && classValue === null) this.#table.delete(kind, name);
       else this.#table.put({ kind, name, value, classValue });
-    } else {
+    } else if (kind === "parameter") {
       const initial = this.#initial.get(name)!;
       if (value === initial) this.#table.delete(kind, name);
       else this.#table.put({ kind, name, value, classValue: this.#classValue(name, initial) });
@@ -195,7 +280,9 @@ export class Settings {
   }
 
   #configureUser(name: string, rules: string): void {
-    this.#door.configure("user", this.#words(`${name} ${rules}`));
+    // A directive cannot define a user again, and no command can run before the data has loaded.
+    if (this.#classUsers.has(name)) this.#changeUser("SETUSER", `${name} reset ${rules}`);
+    else this.#door.configure("user", this.#words(`${name} ${rules}`));
   }
 
   /** Splits and unquotes the arguments of a directive. */
