@@ -39,14 +39,17 @@ export class Cache extends Base {
     counted.requests++;
     return super.cacheletCluster(...args);
   }
-  async alarm() {
-    counted.requests++;
-    await super.alarm();
-  }
   count() {
     this.flush();
   }
 }
+
+// A subclass's alarm() does not run for Cachelet's alarms.
+const { alarm } = CacheletObject.prototype;
+CacheletObject.prototype.alarm = function (...args) {
+  counted.requests++;
+  return alarm.apply(this, args);
+};
 
 export default {
   async fetch(request, env) {

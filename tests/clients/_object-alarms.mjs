@@ -104,8 +104,8 @@ export function alarmTests(object) {
       const stub = scheduled();
       await stub.steps(["set", HOUR], ["expire", 1200], ["deleteAlarm"]);
       assert.equal((await stub.state()).alarm, null);
-      const { calls } = await stateWhen("the key expired", stub, ({ keys, calls }) => keys === 0 && calls.length > 0);
-      assert.equal(calls.filter((call) => call.isDue).length, 0);
+      const { calls } = await stateWhen("the key expired", stub, ({ keys, real }) => keys === 0 && real === null);
+      assert.deepEqual(calls, []);
     });
 
     test("can be set again by its handler", async () => {

@@ -13,14 +13,15 @@ export class Cache extends CacheletObject {
   restart() {
     this.ctx.abort("restart");
   }
-
-  // Polling status() would reset the map's depth, and hide a fault.
-  async alarm() {
-    await super.alarm();
-    const { cluster, map } = JSON.parse(this.ctx.storage.sql.exec("SELECT state FROM cachelet_cluster").one().state);
-    if (map && map.table.moves.length + Object.keys(map.behind).length === 0) finished.add(cluster.name);
-  }
 }
+
+// Polling status() would reset the map's depth, and hide a fault. A subclass's alarm() does not run for Cachelet's alarms.
+const { alarm } = CacheletObject.prototype;
+CacheletObject.prototype.alarm = async function (...args) {
+  await alarm.apply(this, args);
+  const { cluster, map } = JSON.parse(this.ctx.storage.sql.exec("SELECT state FROM cachelet_cluster").one().state);
+  if (map && map.table.moves.length + Object.keys(map.behind).length === 0) finished.add(cluster.name);
+};
 
 const entries = Object.fromEntries(Array.from({ length: 2_000 }, (_, at) => ["key" + at, String(at)]));
 

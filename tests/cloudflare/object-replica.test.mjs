@@ -22,13 +22,16 @@ const source = `
 import { cacheletClient, CacheletObject } from "cachelet/durable-object";
 import { upstashRequester } from "cachelet/http";
 
+// A subclass's alarm() does not run for Cachelet's alarms.
+const { alarm } = CacheletObject.prototype;
+CacheletObject.prototype.alarm = function (...args) {
+  this.rings++;
+  return alarm.apply(this, args);
+};
+
 class Replica extends CacheletObject {
   born = crypto.randomUUID();
   rings = 0;
-  async alarm() {
-    this.rings++;
-    await super.alarm();
-  }
   life() {
     const role = this.db.call("ROLE");
     return { born: this.born, rings: this.rings, lag: this.db.lag(), found: this.db.recovered.found, role: role[0], state: role[3] };

@@ -3,9 +3,12 @@
 // The alarm methods of `ctx.storage` are replaced with ones that manage the application's alarm, and the real alarm is set
 // to the earlier of the two times. After waking, the engine reports its time again, but the application's must be stored.
 // Until Cachelet first needs an alarm, the real one is the application's. From then on, a row holds that time.
+// A class without alarm() gets that row only if the table exists, as it does with backups. Without the row, a deploy that
+// adds the method takes a pending alarm for the application's.
 //
 // A time of Infinity means no alarm.
 import { warnOnce } from "../../errors/options.js";
+import { isFullError } from "../../storage/internal/space-limit.js";
 import type { SettingsTable } from "./settings-table.js";
 import { afterRollback } from "./transactions.js";
 
@@ -26,10 +29,14 @@ export interface AlarmOwner {
   runInternal(): Promise<void>;
 }
 
+/** The argument that Cloudflare passes to `alarm()`. */
+export interface AlarmInfo {
+  readonly retryCount?: number;
+  readonly scheduledTime?: number;
+}
+
 /** One invocation of the alarm handler. */
 interface Invocation {
-  /** Whether the application's alarm is due. */
-  readonly isDue: boolean;
   /** While true, the real alarm is left alone. Changing it would cancel Cloudflare's retry if the handler fails. */
   keepsRetry: boolean;
   hasRunInternal: boolean;
@@ -56,13 +63,18 @@ export class Alarms {
   #realAt = Infinity;
   /** The time in the row, if there is one. */
   #storedAt: number | undefined;
+  /** Whether the row is known to exist, in a class without a handler. */
+  #hasRow = false;
   /** Pending while the fields above are being read from storage. */
   #reading: Promise<void> | undefined;
   #isLoaded = false;
-  /** Whether the application's alarm may be what woke the object. An alarm that is being delivered reads as null. */
-  #mayHaveWoken = false;
+  /**
+   * If the application's alarm may be what woke the object, the earliest alarm that has been set since. Only the waking
+   * one can be scheduled before that. Otherwise 0.
+   */
+  #wakingBefore = 0;
   #invocation: Invocation | undefined;
-  /** When the handler last started. */
+  /** When the handler last started, or else when the object woke, which an alarm may have caused. */
   #deliveredAt = 0;
   #writes = 0;
 
@@ -99,11 +111,6 @@ export class Alarms {
     );
   }
 
-  /** Whether the running handler was invoked for the application's alarm. */
-  get isApplicationDue(): boolean {
-    return this.#invocation?.isDue ?? false;
-  }
-
   get isHandling(): boolean {
     return this.#invocation !== undefined;
   }
@@ -114,8 +121,10 @@ export class Alarms {
     this.#isLoaded = true;
     return this.#read(() => {
       this.#readOwners();
-      const isUnknown = this.#storedAt === undefined && this.#realAt === Infinity;
-      this.#mayHaveWoken = isUnknown || this.#applicationAt <= Date.now();
+      this.#deliveredAt = Date.now();
+      // An alarm that is being delivered reads as null.
+      const mayBeDue = this.#storedAt === undefined || this.#storedAt <= Date.now();
+      if (mayBeDue && this.#realAt === Infinity) this.#wakingBefore = Infinity;
       // Restored storage can name an alarm that has already run. Unless it is set again, it blocks all later ones.
       if (this.#realAt < Date.now() - LOST_AFTER_MS) this.#realAt = UNKNOWN;
     });
@@ -152,6 +161,7 @@ export class Alarms {
   cleared(): void {
     if (!this.#isLoaded) return;
     this.#internalAt = Infinity;
+    this.#hasRow = false;
     void this.#read(() => {
       this.#storedAt = undefined;
       if (this.#realAt === Infinity) this.#applicationAt = Infinity;
@@ -164,22 +174,23 @@ export class Alarms {
     return this.#owner.runInternal();
   }
 
-  /** Handles the real alarm. `handler` is the application's, and is not called while its alarm is still pending. */
-  async handle(handler: (() => unknown) | undefined, retryCount = 0): Promise<void> {
+  /** Handles the real alarm. `handler` is the application's, and is called only if its alarm is due. */
+  async handle(handler: (() => unknown) | undefined, info: AlarmInfo = {}): Promise<void> {
     const now = Date.now();
+    const { retryCount = 0, scheduledTime = now } = info;
     const dueAt = this.#applicationAt;
-    const isDue = dueAt <= now || (this.#mayHaveWoken && now < this.#realAt);
+    const isDue = dueAt <= now || scheduledTime < this.#wakingBefore;
     if (dueAt <= now) this.#applicationAt = Infinity;
     const isPending = this.#applicationAt < Infinity;
-    const invocation = { isDue, keepsRetry: isDue && !isPending && handler !== undefined, hasRunInternal: false };
+    const invocation = { keepsRetry: isDue && !isPending && handler !== undefined, hasRunInternal: false };
     this.#invocation = invocation;
     this.#deliveredAt = now;
-    this.#mayHaveWoken = false;
+    this.#wakingBefore = 0;
     this.#internalAt = this.#realAt = Infinity;
     let willRetry = false;
     try {
       try {
-        if (isDue || !isPending) await handler?.();
+        if (isDue) await handler?.();
       } finally {
         if (!invocation.hasRunInternal) await this.runInternal();
       }
@@ -193,6 +204,7 @@ export class Alarms {
       else if (invocation.keepsRetry) this.#realAt = UNKNOWN;
       await (this.#reading ?? this.#write());
     }
+    if (!handler && !this.#hasRow && this.#internalAt < Infinity) this.#ensureRow();
   }
 
   async #getApplication(options: unknown): Promise<number | null> {
@@ -224,6 +236,7 @@ export class Alarms {
   #readOwners(): void {
     const hasHandler = this.#owner.hasHandler();
     const [row] = hasHandler ? this.#table.read("alarm") : [];
+    this.#hasRow = false;
     this.#storedAt = row && (Number(row.value) || Infinity);
     this.#applicationAt = this.#storedAt ?? (hasHandler ? this.#realAt : Infinity);
     if (this.#realAt < this.#applicationAt) this.#internalAt = Math.min(this.#internalAt, this.#realAt);
@@ -235,7 +248,7 @@ export class Alarms {
     const needsRow = this.#storedAt !== undefined || (this.#internalAt < Infinity && this.#owner.hasHandler());
     if (needsRow && this.#storedAt !== this.#applicationAt) {
       this.#writes++;
-      this.#table.put({ kind: "alarm", name: "application", value: String(this.#applicationAt), classValue: null });
+      this.#putRow();
       this.#storedAt = this.#applicationAt;
     }
     const at = Math.min(this.#applicationAt, this.#internalAt);
@@ -244,6 +257,23 @@ export class Alarms {
     this.#realAt = at;
     if (at === Infinity) return this.#real.deleteAlarm(options);
     // workerd never delivers an alarm that is set to the time of the running one. The clock often shows exactly that time.
-    return this.#real.setAlarm(Math.max(at, this.#deliveredAt + 1), options);
+    const deliverableAt = Math.max(at, this.#deliveredAt + 1);
+    this.#wakingBefore = Math.min(this.#wakingBefore, deliverableAt);
+    return this.#real.setAlarm(deliverableAt, options);
+  }
+
+  #putRow(): void {
+    this.#table.put({ kind: "alarm", name: "application", value: String(this.#applicationAt), classValue: null });
+  }
+
+  #ensureRow(): void {
+    try {
+      if (!this.#table.exists()) return;
+      if (this.#table.read("alarm").length === 0) this.#table.atomically(() => this.#putRow());
+      this.#hasRow = true;
+    } catch (error) {
+      // The next alarm tries again.
+      if (!isFullError(error)) throw error;
+    }
   }
 }

@@ -8,7 +8,7 @@ import type { Cachelet } from "../../client/client.js";
 import { type Connection, MAX_OBJECT_TIMER_MS, type Transport } from "../../database/instance.js";
 import type { Arg } from "../../engine/types.js";
 import { EngineLostError, ReplyError } from "../../errors/index.js";
-import { type Size, toBytes, warnOnce } from "../../errors/options.js";
+import { type Size, toBytes } from "../../errors/options.js";
 import type { Awaitable } from "../../http/backend.js";
 import { isOpen, isSecret } from "../../http/guard.js";
 import { MemoryAccount, shareIsolateMemory } from "../../http/isolate-memory.js";
@@ -36,10 +36,12 @@ import { SyncState } from "../sync-token.js";
 import { restSync } from "../synced-client.js";
 import { TOKEN_PROTOCOL } from "../../resp/websocket-protocol.js";
 import { afterEachUse } from "./after-use.js";
+import { AlarmHandler } from "./alarm-handler.js";
 import { Alarms } from "./alarms.js";
 import { type BatchOptions, BatchRunner, type Commands } from "./batch.js";
 import { CallQueue } from "./call-queue.js";
 import { committed, type ObjectContext } from "./context.js";
+import { checkFields, revealGetters } from "./fields.js";
 import { History } from "./history.js";
 import { HostInfo } from "./host-info.js";
 import { runInParts } from "./parts.js";
@@ -69,7 +71,8 @@ const TRY_AGAIN_LATER = 1013;
 
 /**
  * A database in a SQLite-backed Durable Object. Configure it by setting fields in a subclass. A subclass may add members of any name
- * that does not start with `cachelet`, which is reserved for later releases.
+ * that does not start with `cachelet`. An unknown field with that prefix, an invalid value, or `maxmemory` or `maxstorage` outside
+ * {@link config} keeps the object from starting.
  *
  * @example
  * export class Cache extends CacheletObject<Env> {
@@ -119,8 +122,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   readonly #table: SettingsTable;
   readonly #alarms: Alarms;
-  /** The function that replaces a subclass's `alarm()` on the instance. */
-  readonly #alarmWrapper: unknown;
+  readonly #alarmHandler: AlarmHandler;
   readonly #account = new MemoryAccount();
   readonly #info = new HostInfo();
   readonly #queue = new CallQueue(() => committed(this.ctx), this.#account);
@@ -144,15 +146,22 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   constructor(ctx: ObjectContext, env: Env) {
     super(ctx, env);
     this.#table = new SettingsTable(ctx.storage);
-    const hasHandler = () => this.alarm !== CacheletObject.prototype.alarm;
+    revealGetters(this, CacheletObject.prototype);
+    const hasHandler = () => this.#alarmHandler.exists;
     this.#alarms = new Alarms(ctx.storage, this.#table, { hasHandler, runInternal: () => this.#runScheduledWork() });
-    if (hasHandler()) this.#alarmWrapper = this.alarm = this.#wrapAlarm(this.alarm);
+    this.#alarmHandler = new AlarmHandler(this, CacheletObject.prototype.alarm, this.#alarms);
     this.#watchDeleteAll();
     const { blockConcurrencyWhile } = ctx;
     void ctx.blockConcurrencyWhile(async () => {
       // The subclass's fields are initialized after this constructor returns.
       await undefined;
       ctx.blockConcurrencyWhile = blockConcurrencyWhile;
+      try {
+        checkFields(this, CacheletObject.prototype);
+        this.#alarmHandler.check();
+      } catch (error) {
+        throw asStartFailure(error);
+      }
       await this.#alarms.load();
       try {
         this.#open();
@@ -182,15 +191,13 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     return this.#db;
   }
 
-  /** In `alarm()`, whether the alarm that the subclass set is due. It is false if only Cachelet's is. */
+  /** @deprecated Always true, because `alarm()` runs only for the alarm that the subclass set. */
   get cacheletAlarmIsDue(): boolean {
-    return this.#alarms.isApplicationDue;
+    return true;
   }
 
   #open(): void {
     const { ctx } = this;
-    if (![undefined, "refuse", "salvage", "evict"].includes(this.recover))
-      warnOnce(`invalid recover "${this.recover}". Use "refuse" or "salvage"`);
     // This throws for the state of a newer release, before anything is written.
     const membership = membershipOf(ctx.storage);
     const following = this.cacheletReplicaOf ? new Following(this.cacheletReplicaOf, this.cacheletCatchUp) : undefined;
@@ -301,18 +308,13 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     );
   }
 
-  /** Expires keys and does Cachelet's other scheduled work. A subclass may override it, and use the alarm as usual. */
+  /**
+   * Expires keys and does Cachelet's other scheduled work. A subclass may override it with a method, which runs only for the
+   * subclass's own alarm. That method need not call `super.alarm()`.
+   */
   async alarm(_info?: unknown): Promise<void> {
-    const isWrapped = this.#alarms.isHandling || this.alarm === this.#alarmWrapper;
+    const isWrapped = this.#alarms.isHandling || this.#alarmHandler.exists;
     await (isWrapped ? this.#alarms.runInternal() : this.#alarms.handle(undefined));
-  }
-
-  /** Only Cloudflare passes `info`. A direct call is not a delivery of the alarm. */
-  #wrapAlarm(handler: (info?: unknown) => Promise<void>): (info?: unknown) => Promise<void> {
-    return (info) =>
-      info === undefined
-        ? handler.call(this)
-        : this.#alarms.handle(() => handler.call(this, info), (info as { retryCount?: number }).retryCount);
   }
 
   async #runScheduledWork(): Promise<void> {

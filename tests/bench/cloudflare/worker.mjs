@@ -99,14 +99,17 @@ function floorsClient(namespace, { name, options: { shards } }) {
   return { get: (key) => call("GET", key), set: (key, value) => call("SET", key, value) };
 }
 
+// A subclass's alarm() does not run for Cachelet's alarms.
+const { alarm } = CacheletObject.prototype;
+CacheletObject.prototype.alarm = async function (...args) {
+  await alarm.apply(this, args);
+  counts.alarms++;
+};
+
 export class Cache extends CacheletObject {
   constructor(ctx, env) {
     started(ctx);
     super(ctx, env);
-  }
-  async alarm(info) {
-    await super.alarm(info);
-    counts.alarms++;
   }
   overwrite(first, writes, keys) {
     const client = this.db.portable();
