@@ -74,7 +74,7 @@ export class Alarms {
    */
   #wakingBefore = 0;
   #invocation: Invocation | undefined;
-  /** When the handler last started, or else when the object woke, which an alarm may have caused. */
+  /** When the handler last started, or else when an alarm may have woken the object. */
   #deliveredAt = 0;
   #writes = 0;
 
@@ -121,10 +121,12 @@ export class Alarms {
     this.#isLoaded = true;
     return this.#read(() => {
       this.#readOwners();
-      this.#deliveredAt = Date.now();
       // An alarm that is being delivered reads as null.
       const mayBeDue = this.#storedAt === undefined || this.#storedAt <= Date.now();
-      if (mayBeDue && this.#realAt === Infinity) this.#wakingBefore = Infinity;
+      if (mayBeDue && this.#realAt === Infinity) {
+        this.#wakingBefore = Infinity;
+        this.#deliveredAt = Date.now();
+      }
       // Restored storage can name an alarm that has already run. Unless it is set again, it blocks all later ones.
       if (this.#realAt < Date.now() - LOST_AFTER_MS) this.#realAt = UNKNOWN;
     });
