@@ -55,6 +55,21 @@ export function appOf({ Hono, stream, cache, session, createCache }, db) {
     ),
   );
   app.get("/kept/public", (c) => page(c, { "Cache-Control": "public" }));
+  // Server-side rendering passes the visitor's cookie to an API.
+  const FORWARDERS = {
+    cookie: (c) => ({ cookie: c.req.header("Cookie") ?? "" }),
+    record: (c) => c.req.header(),
+    headers: (c) => c.req.raw.headers,
+    copy: (c) => new Headers(c.req.raw.headers),
+  };
+  app.get("/kept/rendered/:how", async (c) => {
+    const response = await app.request("/me/all", { headers: FORWARDERS[c.req.param("how")](c) }, c.env);
+    return c.text((await response.json()).name ?? "guest");
+  });
+  app.get("/kept/copied", (c) => {
+    const copies = [new Request(c.req.raw), c.req.raw.clone(), new Request("http://other.test", c.req.raw)];
+    return c.json([...copies, new Response(null, { headers: c.req.raw.headers })].map((one) => one.headers.get("dnt")));
+  });
   app.post("/purge/:tag", async (c) => {
     await createCache(database(c), { prefix: "hono:cache:" }).deleteByTag(c.req.param("tag"));
     return c.text("done");

@@ -171,3 +171,13 @@ test("Cache-Status names the header that keeps a response out of the cache", asy
     assert.equal(await statusOf(counting([cache(db)], headers), "/"), `${MISS}; detail="${cause}"`);
   assert.equal(await statusOf(counting([cache(db)], { "Cache-Status": "CDN; hit" }), "/"), `CDN; hit, ${MISS}`);
 });
+
+test("earlier middleware that authenticates by the session cookie does not get its page stored", async () => {
+  const authenticate = (c, next) => (c.set("user", c.req.header("Cookie") ?? "guest"), next());
+  for (const first of [[], [session(db)]]) {
+    db.flushall();
+    const app = new Hono().get("/", ...first, authenticate, cache(db), (c) => c.text(c.var.user));
+    const [ada, bob] = [await signIn(), await signIn()];
+    assert.equal(await textsOf(app, { cookie: ada }, { cookie: bob }, {}), `${ada} ${bob} guest`);
+  }
+});

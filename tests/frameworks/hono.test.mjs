@@ -143,6 +143,21 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
     assert.equal(await text("/kept/for-all"), await text("/kept/for-all"));
   });
 
+  test(`${place}: a page that forwards the session cookie is cached only for visitors without one`, async () => {
+    const visitors = { guest: {} };
+    for (const name of ["ada", "bob"]) visitors[name] = { cookie: cookieOf(await post(`/me/sign-in/${name}`)) };
+    for (const how of ["cookie", "record", "headers", "copy"]) {
+      const path = `/kept/rendered/${how}`;
+      for (const name of ["ada", "bob", "guest", "ada"])
+        assert.equal(await text(path, { headers: visitors[name] }), name);
+      assert.equal((await ask(path)).headers.get("cache-status"), "Cachelet; hit");
+    }
+  });
+
+  test(`${place}: a handler behind the cache can copy its request`, async () => {
+    assert.deepEqual(await (await ask("/kept/copied", { headers: { dnt: "1" } })).json(), ["1", "1", "1", "1"]);
+  });
+
   test(`${place}: a stream that uses the session is not cached, and its changes are saved`, async () => {
     const cookie = cookieOf(await post("/me/sign-in/ada"));
     assert.equal(await text("/kept/stream", { headers: { cookie } }), "hello ada");

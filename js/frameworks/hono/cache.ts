@@ -7,6 +7,7 @@ import { Cache } from "../../cache/index.js";
 import { checkOptions, type OptionNames, type Size, toBytes, warnOnce } from "../../errors/options.js";
 import { copyBody, isStreaming, watchStreamHelpers } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
+import { watchCookies } from "./cookie-reads.js";
 import { clientSource } from "./database.js";
 import { endToEnd, freshnessLifetime, hasDirective, initialAge, listOf } from "./http-caching.js";
 import { personalHeader } from "./personal-headers.js";
@@ -72,6 +73,8 @@ interface Miss {
   outer: Headers;
   /** The name of a request header that may identify the visitor. */
   personal: string | undefined;
+  /** Whether other middleware ran before this one. */
+  followsMiddleware: boolean;
   /** Stores the response, or says why the request does not allow that. */
   write: Writer | string;
 }
@@ -179,13 +182,14 @@ class ResponseCache {
 
   /** Responds from the cache and returns undefined, or prepares to store the handler's response. */
   async #lookUp(c: Context): Promise<Miss | undefined> {
-    const request = c.req.raw.headers;
+    const request = watchCookies(c).headers;
     const resource = await this.#resourceOf(c);
     const key = this.#keyOf(c, resource);
     // Reading c.res instead would make Hono prefer these headers to the handler's.
     const outer = c.newResponse(null, { status: 200 }).headers;
     const personal = personalHeader(c, this.#vary);
-    const miss = (write: Miss["write"]): Miss => ({ key, outer, personal, write });
+    const followsMiddleware = c.req.routeIndex > 0;
+    const miss = (write: Miss["write"]): Miss => ({ key, outer, personal, followsMiddleware, write });
     if (usesSession(c)) return miss("session used");
     const precondition = HANDLER_HEADERS.find((name) => request.has(name));
     if (precondition) return miss(`request header ${precondition}`);
@@ -194,7 +198,7 @@ class ResponseCache {
       const tags = (typeof option === "function" ? option(c) : option) ?? [];
       const store = this.#storeOf(c, [...tags, ...this.#variantTags(resource)]);
       const stored = await store.get<StoredResponse>(key);
-      if (stored && this.#mayServe(stored, personal)) {
+      if (stored && this.#mayServe(stored, personal, request)) {
         respondWith(c, stored, outer);
         return undefined;
       }
@@ -208,13 +212,15 @@ class ResponseCache {
   }
 
   /** Starts to store the handler's response, or returns the reason not to. */
-  async #offer(c: Context, { key, outer, personal, write }: Miss, requestedAt: number): Promise<string | undefined> {
+  async #offer(c: Context, miss: Miss, requestedAt: number): Promise<string | undefined> {
+    const { key, outer, personal, write } = miss;
     const receivedAt = Date.now();
     const headers = new Headers(c.res.headers);
     const isPublic = handlerSaysPublic(c, outer);
     if (c.error) return "handler threw";
     if (usesSession(c)) return "session used";
     if (personal && !isPublic) return `request header ${personal}`;
+    if (!isPublic && this.#mayDependOnCookie(c, miss.followsMiddleware)) return "request header cookie";
     const obstacle = this.#obstacleIn(c.res.status, headers) ?? (await this.#applyCacheControl(c, headers));
     if (obstacle) return obstacle;
     if (typeof write === "string") return write;
@@ -258,7 +264,7 @@ class ResponseCache {
 
   /** An absent header is "" and an empty one is null. Other releases invalidate the same keys during a rollout. */
   #keyOf(c: Context, resource: unknown): string {
-    const values = this.#vary.map((name) => c.req.raw.headers.get(name));
+    const values = this.#vary.map((name) => watchCookies(c).headers.get(name));
     return JSON.stringify([resource, ...values.map((value) => (value === "" ? null : (value ?? "")))]);
   }
 
@@ -267,9 +273,22 @@ class ResponseCache {
     return this.#vary.length > 0 ? [JSON.stringify([resource])] : [];
   }
 
-  #mayServe({ vary, audience }: StoredResponse, personal: string | undefined): boolean {
-    const isAddressed = audience === "everyone" || (audience === "anonymous" && !personal);
-    return isAddressed && vary.join() === this.#vary.join();
+  #mayServe({ vary, audience }: StoredResponse, personal: string | undefined, request: Headers): boolean {
+    if (vary.join() !== this.#vary.join()) return false;
+    if (audience === "everyone") return true;
+    return !personal && (audience === "anonymous" || (audience === "cookieless" && !request.has("Cookie")));
+  }
+
+  /** Whether the application has read cookies that are not in the key. */
+  #readsCookies(c: Context): boolean {
+    return watchCookies(c).isRead && !this.#vary.includes("cookie");
+  }
+
+  /** Whether the response may depend on the request's session cookie, although the session is unused. */
+  #mayDependOnCookie(c: Context, followsMiddleware: boolean): boolean {
+    if (!watchCookies(c).headers.has("Cookie") || this.#vary.includes("cookie")) return false;
+    // On a route without session(), earlier middleware may have authenticated by that cookie before the watch began.
+    return this.#readsCookies(c) || (followsMiddleware && stateOf(c).sessions.length === 0);
   }
 
   /** Returns the status or header that forbids serving the response for other requests with the same key, if any. */
@@ -308,6 +327,10 @@ class ResponseCache {
     const chunks = await copyBody(c, this.#maxBytes, MAX_STREAM_MS);
     // A streaming handler can use the session until its body ends, and may end it early if the client has left.
     if (!chunks || usesSession(c) || c.req.raw.signal?.aborted) return;
+    if (head.audience === "anonymous" && this.#readsCookies(c)) {
+      if (watchCookies(c).headers.has("Cookie")) return;
+      head = { ...head, audience: "cookieless" };
+    }
     const body = encodeBody(chunks, new Headers(head.headers));
     if (body) await write({ ...head, ...body }, expiresAt);
   }

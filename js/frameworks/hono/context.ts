@@ -15,7 +15,15 @@ export interface Admission {
   readonly charge: readonly unknown[];
 }
 
+export interface CookieWatch {
+  /** The request's headers. Reading them here does not count. */
+  readonly headers: Headers;
+  /** Whether the application has read the `Cookie` header. */
+  isRead: boolean;
+}
+
 export interface RequestState {
+  cookies?: CookieWatch;
   /** The decisions of all `rateLimit()` middleware so far. */
   admissions?: Admission[];
   /** The sessions of all middleware so far. `c.var.session` is only the last of them. */

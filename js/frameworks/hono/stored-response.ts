@@ -14,10 +14,10 @@ export interface StoredResponse {
   /** The names of the request headers whose values are in the key. */
   vary: readonly string[];
   /**
-   * Who may receive it: everyone if the handler said `public`, or else only requests without personal headers. An entry
-   * without this field may hold a visitor's data, and is a miss.
+   * Who may receive it: everyone if the handler said `public`, or else only requests without personal headers. If the
+   * application looked for cookies, a session cookie is personal too. An entry without this field may hold a visitor's data, and is a miss.
    */
-  audience?: "everyone" | "anonymous";
+  audience?: "everyone" | "anonymous" | "cookieless";
 }
 
 /** Headers that describe the body, which a 304 response omits. */
