@@ -63,16 +63,21 @@ for (const [version, Hono] of Object.entries({ Hono4, Hono5 })) {
     }
   });
 
-  test(`${version}: calls with another prefix, database or identifier are apart`, async (t) => {
+  test(`${version}: calls with another prefix or database are apart`, async (t) => {
     const [db, other] = [await database(t), await database(t)];
     const mounts = {
       "/default": rateLimit(db, LIMIT),
       "/prefix": rateLimit(db, { ...LIMIT, prefix: "login:" }),
       "/database": rateLimit(other, LIMIT),
-      "/identifier": rateLimit(db, { ...LIMIT, keyGenerator: () => "ada" }),
     };
     const app = application(mounts);
     for (const path of Object.keys(mounts)) assert.deepEqual(await visit(app, path, path, path), [200, 200, 429], path);
+  });
+
+  test(`${version}: calls with different keyGenerators need a prefix too, because their identifiers can be equal`, async (t) => {
+    const db = await database(t);
+    rateLimit(db, { ...LIMIT, keyGenerator: (c) => c.req.query("user") });
+    assert.throws(() => rateLimit(db, { ...LIMIT, keyGenerator: (c) => c.req.query("team") }), /own prefix/);
   });
 
   test(`${version}: calls with the same prefix share a counter`, async (t) => {

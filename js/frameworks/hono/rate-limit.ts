@@ -89,8 +89,9 @@ export function rateLimit(db: Database, options: RateLimitOptions): MiddlewareHa
   const settings = settingsOf("rateLimit", limiterOptions);
   const clientOf = clientSource("rateLimit", db);
   if (typeof cost !== "function") checkAmount("cost", cost);
-  // Each call has its own function objects, so functions are compared by their source.
-  const signature = nameOf(typeof db === "function" ? String(db) : db, String(keyGenerator), settings.rules.join());
+  // Each call has its own function objects, so functions are compared by their source. The keyGenerator is left out,
+  // because two of them can return the same identifier, such as 7 for a user and for an organization.
+  const signature = nameOf(typeof db === "function" ? String(db) : db, settings.rules.join());
   const call = limiterOptions.prefix === undefined ? registerCall(callerOf(rateLimit), signature) : undefined;
   return async function middleware(c, next) {
     endRegistration();
