@@ -23,10 +23,11 @@ export class NextCacheObject<Env = unknown> extends CacheletObject<Env> {
 
   constructor(ctx: ObjectContext, env: Env) {
     super(ctx, env);
+    // Unlike an assignment, Reflect.set() leaves a subclass's getter alone.
     // The history of revalidations has no TTL, so this policy never evicts it.
-    this.config = { maxstorage: "5gb", "maxmemory-policy": "volatile-auto" };
+    Reflect.set(this, "config", { maxstorage: "5gb", "maxmemory-policy": "volatile-auto" });
     // The object may share its isolate with Next.js.
-    this.memoryLimit = 48 << 20;
+    Reflect.set(this, "memoryLimit", 48 << 20);
   }
 
   /** RPC for `openNextCache()`. */
