@@ -79,11 +79,14 @@ const saysNothingRan = ({ message }: Error): boolean =>
 /** The runtime's errors for a binding whose class is not exported, or whose Worker is not running locally. */
 const MISSING_TARGET = /^Worker (?:does not export a Durable Object class|"[^"]*" not found\.)/;
 
+const WRONG_CLASS = /not implement the method "(?:execute|cachelet)/;
+
 /** Whether the object could not start or could not be called. */
 export const isStartFailure = (error: Error): boolean => saysNothingRan(error) || MISSING_TARGET.test(error.message);
 
 /** Returns the error to report. Unlike Cachelet's own start failures, the runtime's do not say that no command ran. */
 export function explainStartFailure(cause: Error): Error {
+  if (WRONG_CLASS.test(cause.message)) return new TypeError("The class must extend CacheletObject", { cause });
   if (saysNothingRan(cause) || !isStartFailure(cause)) return cause;
   return new Error(`${cause.message.replace(/\.$/, "")}. ${NOT_CALLED}`, { cause });
 }

@@ -66,7 +66,7 @@ async function decide(binding, kind, count = 1) {
 
 const MISTAKES = {
   Misspelled: /maxmemroy/,
-  Other: /does not implement/,
+  Other: /must extend CacheletObject/,
   BadField: /TypeError.*secret/,
   BadConstructor: /a secret is missing/,
   Unbound: /TypeError/,
