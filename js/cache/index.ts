@@ -19,6 +19,7 @@ import {
   CACHE_OPTIONS,
   type CacheOptions,
   checkEntryOptions,
+  checkNames,
   ENTRY_OPTIONS,
   type EntryOptions,
   versionOf,
@@ -129,6 +130,7 @@ export class Cache {
 
   /** Returns the cached value, even if it is stale, or `undefined`. */
   async get<T = unknown>(key: string): Promise<T | undefined> {
+    checkNames("key", [key]);
     const hook = hookOf(this.#client);
     const read = () => this.#read(key, this.#keys.withKeyTag(key, { tags: this.#options.tags, ignoresAge: true }));
     if (!hook) return this.#toHit(key, await read())?.value as T | undefined;
@@ -174,6 +176,7 @@ export class Cache {
 
   /** Deletes entries. Loads that are running for them are not cached. */
   async delete(...keys: string[]): Promise<void> {
+    checkNames("key", keys);
     if (keys.length === 0) return;
     await this.#startup.invalidate({ keys: this.#keys.toDelete(keys) }, () => this.#store.delete(keys));
     for (const key of keys) this.#calls.delete(key);
@@ -181,13 +184,15 @@ export class Cache {
 
   /** Invalidates the entries and running loads that have one of these tags, in constant time. */
   async deleteByTag(...tags: string[]): Promise<void> {
+    checkNames("tag", tags);
     if (tags.length === 0) return;
     await this.#startup.invalidate({ keys: this.#keys.tags(tags) }, () => this.#store.deleteTags(tags));
     this.#calls.clear();
   }
 
   /** Deletes all entries of this cache. It scans the whole database. */
-  async clear(): Promise<void> {
+  async clear(...args: []): Promise<void> {
+    if (typeof args.at(0) === "string") throw new TypeError("clear() takes no prefix. Use tags and deleteByTag()");
     await this.#startup.invalidate({ keys: [], pattern: this.#keys.pattern }, () => this.#store.clear());
     this.#calls.clear();
   }
@@ -224,6 +229,7 @@ export class Cache {
   /** Combines the options of a call, which may be a bare TTL, with those of the cache. */
   #merge(caller: string, key: string, options: EntryOptions | Duration): EntryOptions {
     const own = typeof options === "object" ? options : { ttl: options };
+    checkNames("key", [key]);
     checkOptions(caller, own, ENTRY_OPTIONS);
     const given = { ...this.#options, ...own };
     if (own.ttl === undefined && this.#options.ttl !== undefined) given.ttl = this.#options.ttl;

@@ -61,8 +61,19 @@ export function versionOf({ version }: CacheOptions): string | undefined {
   throw new TypeError(`version must be a number or a non-empty string, got ${JSON.stringify(version)}`);
 }
 
+/** Throws unless each key or tag is a string or a number. Other values would all have a name such as `[object Object]`. */
+export function checkNames(kind: "key" | "tag", names: readonly unknown[]): void {
+  for (const name of names) {
+    if (typeof name === "string" || typeof name === "number" || typeof name === "bigint") continue;
+    const got = Array.isArray(name) ? "an array. Join or spread it" : typeof name;
+    throw new TypeError(`a cache ${kind} must be a string, got ${got}`);
+  }
+}
+
 /** Throws for an invalid entry option. */
-export function checkEntryOptions({ ttl, stale, jitter }: EntryOptions): void {
+export function checkEntryOptions({ ttl, stale, jitter, tags = [] }: EntryOptions): void {
+  if (!Array.isArray(tags)) throw new TypeError('tags must be an array, such as ["users"]');
+  checkNames("tag", tags);
   if (ttl !== undefined && typeof ttl !== "function") milliseconds(ttl, "ttl");
   if (stale !== undefined && milliseconds(stale, "stale") === Infinity)
     throw new RangeError("stale must be finite. Omit ttl to cache forever");

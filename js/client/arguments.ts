@@ -15,7 +15,7 @@ export function isPlain(given: unknown): given is Record<string, unknown> {
 }
 
 const isNumeric = (given: unknown): given is number | bigint | string =>
-  typeof given === "number" || typeof given === "bigint" || (typeof given === "string" && /^\d+$/.test(given));
+  typeof given === "string" ? /^\d+$/.test(given) : typeof given === "number" || typeof given === "bigint";
 
 /** What a layout is made of; scripts/generate.mjs writes it. */
 const enum Kind {
@@ -186,9 +186,8 @@ export class Command {
     for (const arg of rest) this.#many(wire, arg);
     const most = wire.length - start;
     // A string of digits could be either a count or a key.
-    if (typeof count !== "string" && Number.isInteger(Number(count)) && count >= 0 && count <= most) return wire;
-    const got = typeof count === "string" ? `the string "${count}"` : count;
-    throw new TypeError(`${this.method}() expects an array of keys, or their number from 0 to ${most}, got ${got}`);
+    if (typeof count !== "string" && /^\d+$/.test(String(count)) && count <= most) return wire;
+    throw new TypeError(`${this.method}() expects an array of keys, or their number from 0 to ${most}, got the ${typeof count} ${count}`);
   }
 
   /** Options go to the wire in the order of the layout: in a few commands one refers to the one before. */

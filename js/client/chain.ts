@@ -168,6 +168,11 @@ class AsyncGathered extends Gathered {
   }
 }
 
+/** ioredis takes the commands as an argument. Ignoring it would lose them. */
+export function refuseCommands(args: readonly unknown[]): void {
+  if (args.length > 0) throw new TypeError("multi() and pipeline() take no arguments. Chain the commands");
+}
+
 /** A chain whose commands `run` runs. */
 export function chain<B, K extends ChainKind>(isBinary: boolean, run: Runner, isAsync = false): Chain<B, K> {
   return new (isAsync ? AsyncGathered : Gathered)(run, isBinary) as unknown as Chain<B, K>;

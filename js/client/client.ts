@@ -2,7 +2,7 @@
 import { SESSIONS } from "./tracking-access.js";
 import type { Arg, Many } from "../engine/types.js";
 import { checkArgs, type Command, isPlain } from "./arguments.js";
-import { chain, commands, install, type Multi, type Pipeline, type Sync, transact } from "./chain.js";
+import { chain, commands, install, refuseCommands, type Multi, type Pipeline, type Sync, transact } from "./chain.js";
 import { platformNow } from "../engine/clock.js";
 import type { Copies, Copy } from "../engine/copies.js";
 import { isShort, type Short } from "../engine/short.js";
@@ -171,12 +171,14 @@ export class Cachelet<B = string> {
   }
 
   /** Gathers commands, to be run one after the other by `exec`. */
-  pipeline(): Pipeline<B> {
+  pipeline(...args: []): Pipeline<B> {
+    refuseCommands(args);
     return chain<B, { atomic: false; promised: false }>(this.isBinary, (commands) => commands.map((wire) => this.#reply(wire)));
   }
 
   /** Gathers commands, to be run by `exec` as one transaction that depends on the keys watched before. */
-  multi(): Multi<B> {
+  multi(...args: []): Multi<B> {
+    refuseCommands(args);
     return chain<B, { atomic: true; promised: false }>(this.isBinary, (commands) => transact((wire) => this.#reply(wire, true), commands));
   }
 

@@ -16,6 +16,9 @@ export function prepare(module: WebAssembly.Module, options: OpenOptions): Insta
   if (options.storage) instance.door.expectStore();
   for (const [name, value] of Object.entries(options.config ?? {})) {
     try {
+      // An unset secret would otherwise become the password "undefined".
+      if (value === undefined || value === null)
+        throw new TypeError(`the value is ${value}. Set it, or omit the parameter`);
       instance.door.configure(name, [value]);
     } catch (error) {
       instance.close();

@@ -3,7 +3,7 @@ import type { Arg, Many, WaitOptions } from "../engine/types.js";
 import { checkArgs, Command, isPlain } from "./arguments.js";
 import { asReplies, blocks, hasBlockingForm, outlastsClose, splitAtBlocking } from "./blocking.js";
 import { rethrow, withCallerStack } from "./caller-stack.js";
-import { blockingMethods, chain, commands, install, type AsyncMulti, type AsyncPipeline, type Promised } from "./chain.js";
+import { blockingMethods, chain, commands, install, refuseCommands, type AsyncMulti, type AsyncPipeline, type Promised } from "./chain.js";
 import { isRepeatable } from "./core/traits.js";
 import { word } from "./names.js";
 import { ClosedError, InterruptedError, ReplyError } from "../errors/index.js";
@@ -296,7 +296,8 @@ export class AsyncClient<B = string> {
   }
 
   /** Gathers commands, to be sent together by `exec`. */
-  pipeline(): AsyncPipeline<B> {
+  pipeline(...args: []): AsyncPipeline<B> {
+    refuseCommands(args);
     return chain<B, { atomic: false; promised: true }>(this.#isBinary, (commands, mayBlock) => this.#batch(commands, false, mayBlock), true);
   }
 
@@ -338,7 +339,8 @@ export class AsyncClient<B = string> {
   }
 
   /** Gathers commands, to be run by `exec` as one transaction that depends on the keys watched before. */
-  multi(): AsyncMulti<B> {
+  multi(...args: []): AsyncMulti<B> {
+    refuseCommands(args);
     return chain<B, { atomic: true; promised: true }>(this.#isBinary, (commands) => this.#batch(commands, true, false), true);
   }
 
@@ -361,9 +363,8 @@ export class AsyncClient<B = string> {
         await client.watch(keys);
         const multi = client.multi();
         const filled = await work(client, multi);
-        if (filled === undefined && multi.length > 0) {
-          throw new TypeError("transaction() ran no commands, because its callback queued some and returned nothing. Return multi to run them, or null to discard them");
-        }
+        const isMistake = filled ? !("exec" in Object(filled)) : filled === undefined && multi.length > 0;
+        if (isMistake) throw new TypeError("Return multi or null from the callback of transaction(), and do not call exec()");
         if (!filled) return null;
         const replies = await filled.exec();
         if (replies !== null) return replies;

@@ -25,8 +25,7 @@ export function checkOptions<T>(caller: string, options: T | undefined, known: N
   if (options === undefined) return;
   // A promise or a URL has no names of its own, and would pass for empty options.
   if (typeof options !== "object" || options === null || Symbol.toStringTag in options) {
-    const example = "storage" in known ? "storage" : Object.keys(known)[0];
-    throw new TypeError(`the options of ${caller}() must be an object, such as { ${example} }`);
+    throw new TypeError(`the options of ${caller}() must be an object, such as { ${Object.keys(known)[0]} }`);
   }
   for (const name of Object.keys(options)) {
     if (Object.hasOwn(known, name)) continue;
@@ -56,6 +55,6 @@ export function toBytes(name: string, size: Size): number {
   const [, count, prefix = "", binary] = /^(\S+?) ?([kmg]?)(b?)$/.exec(String(size).trim().toLowerCase()) ?? [];
   const unit = (binary ? 1024 : 1000) ** " kmg".indexOf(prefix);
   const bytes = typeof size === "number" ? size : Math.floor(Number(count) * unit);
-  if (!(bytes >= 0)) throw new RangeError(`invalid ${name} "${size}". Use a number of bytes, or a size such as "16mb"`);
+  if (!(bytes >= 0)) throw new RangeError(`invalid ${name} "${size}". Use bytes, or a size such as "16mb"`);
   return bytes;
 }

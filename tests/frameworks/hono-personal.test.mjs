@@ -181,3 +181,10 @@ test("earlier middleware that authenticates by the session cookie does not get i
     assert.equal(await textsOf(app, { cookie: ada }, { cookie: bob }, {}), `${ada} ${bob} guest`);
   }
 });
+
+test("a keyGenerator that returns no string is an error", async () => {
+  for (const key of [undefined, null, { id: 1 }]) {
+    const app = counting([cache(db, { keyGenerator: () => key })]).onError((error, c) => c.text(error.message, 500));
+    assert.match((await send(app, "/")).text, /keyGenerator of cache\(\) must return a string/);
+  }
+});

@@ -100,6 +100,12 @@ function forwardedHosts(c: Context): string[] {
   return hosts.filter((host) => host !== new URL(c.req.url).host);
 }
 
+/** All requests without a key would share one response. */
+function checkKey(key: unknown): unknown {
+  if (typeof key === "string" || typeof key === "number") return key;
+  throw new TypeError(`the keyGenerator of cache() must return a string for every request, got ${typeof key}`);
+}
+
 /** Whether `public` comes from the handler, rather than from earlier middleware or the `cacheControl` option. */
 function handlerSaysPublic(c: Context, outer: Headers): boolean {
   if (stateOf(c).hasDefaultControl || outer.get("Cache-Control") === c.res.headers.get("Cache-Control")) return false;
@@ -257,7 +263,7 @@ class ResponseCache {
   async #resourceOf(c: Context): Promise<unknown> {
     const { keyGenerator } = this.#options;
     const { protocol, host } = new URL(c.req.url);
-    const resource = keyGenerator ? [`${protocol}//${host}`, await keyGenerator(c)] : c.req.url;
+    const resource = keyGenerator ? [`${protocol}//${host}`, checkKey(await keyGenerator(c))] : c.req.url;
     const hosts = forwardedHosts(c);
     return hosts.length > 0 ? [hosts, resource] : resource;
   }
@@ -274,7 +280,7 @@ class ResponseCache {
   }
 
   #mayServe({ vary, audience }: StoredResponse, personal: string | undefined, request: Headers): boolean {
-    if (vary.join() !== this.#vary.join()) return false;
+    if (!audience || vary.join() !== this.#vary.join()) return false;
     if (audience === "everyone") return true;
     return !personal && (audience === "anonymous" || (audience === "cookieless" && !request.has("Cookie")));
   }

@@ -73,6 +73,15 @@ test("transaction() rejects if its callback queues commands and returns nothing"
   const forgetful = client.transaction("n", async (_, multi) => void multi.incr("n"));
   await assert.rejects(forgetful, { name: "TypeError", message: /Return multi/ });
   assert.equal(await client.get("n"), null);
+  const eager = client.transaction("n", async (_, multi) => multi.incr("n").exec());
+  await assert.rejects(eager, { name: "TypeError", message: /do not call exec/ });
+});
+
+test("multi() and pipeline() refuse ioredis' array of commands", async (t) => {
+  const db = await openForTest(t);
+  for (const client of [db, db.asyncClient()])
+    for (const method of ["multi", "pipeline"])
+      assert.throws(() => client[method]([["set", "a", "1"]]), { name: "TypeError", message: /Chain the commands/ });
 });
 
 test("the synchronous client refuses a second channel in place of the listener", async (t) => {

@@ -26,6 +26,11 @@ export default (test) => {
     await t.rejects(t.open({ recover: "slavage" }), { name: "RangeError", message: /refuse, salvage/ });
   });
 
+  test("an unset parameter is an error, and does not become a password", async (t) => {
+    for (const requirepass of [undefined, null])
+      await t.rejects(t.open({ config: { requirepass } }), { message: /^config "requirepass": the value is/ });
+  });
+
   test("memoryLimit may be a string", async (t) => {
     const db = await t.open({ memoryLimit: "16mb", config: { maxmemory: 0 } });
     t.throws(() => db.setrange("large", 20 << 20, "x"), { code: "OOM" });
@@ -49,6 +54,23 @@ export default (test) => {
       };
       t.equal([await post(bytes), await post(bytes + 1)], [true, false], maxBody);
     }
+  });
+
+  test("a cache refuses keys and tags that are not strings, which would collide", async (t) => {
+    const cache = createCache(await t.open());
+    await cache.set(1, "kept", { tags: [2] });
+    const expected = { name: "TypeError", message: /must be a string|must be an array|takes no prefix/ };
+    for (const name of [{ user: "ada" }, ["a", "b"], undefined, null]) {
+      for (const method of ["wrap", "get", "set", "begin", "delete", "deleteByTag"])
+        await t.rejects(
+          method === "wrap" || method === "set" ? cache[method](name, () => 1) : cache[method](name),
+          expected,
+        );
+      await t.rejects(cache.set("a", 1, { tags: [name] }), expected);
+    }
+    await t.rejects(cache.set("a", 1, { tags: "users" }), expected);
+    await t.rejects(cache.clear("user:"), expected);
+    t.equal(await cache.get("1"), "kept");
   });
 
   test("a cache refuses unknown options of single calls", async (t) => {
