@@ -114,6 +114,8 @@ class SqlStore implements Store {
   #objectBytes: number | undefined;
   /** Whether there is an `onRollback`. The default needs free space, so it leaves a full database to SQLite, which rolls back the turn. */
   readonly #canRestart: boolean;
+  /** Whether `onRollback` has been called. Work that is still running must not fail again, where nothing would catch it. */
+  #isRestarting = false;
   #onRolledBack: ((reason: string) => void) | undefined;
   #reader: RowReader | undefined;
   #isReleaseQueued = false;
@@ -121,7 +123,11 @@ class SqlStore implements Store {
 
   constructor(storage: ObjectStorage, onRollback: ((why: string) => void) | undefined) {
     this.#storage = storage;
-    this.#guard = new RollbackGuard(this.description, onRollback ?? ((reason) => failCommit(storage.sql, reason)));
+    this.#guard = new RollbackGuard(this.description, (reason) => {
+      if (!onRollback) return failCommit(storage.sql, reason);
+      this.#isRestarting = true;
+      onRollback(reason);
+    });
     this.#sql = RedoLog.of(storage);
     this.#sql.onLost = () => {
       if (this.#isClosed) return;
@@ -182,7 +188,7 @@ class SqlStore implements Store {
   }
 
   verify(): void {
-    if (this.#guard.hasFailed && !this.#isClosed) this.#guard.check();
+    if (this.#guard.hasFailed && !this.#isRestarting && !this.#isClosed) this.#guard.check();
   }
 
   confirm(): undefined {
