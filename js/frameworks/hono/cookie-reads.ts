@@ -23,6 +23,7 @@ export function watchCookies(c: Context): CookieWatch {
       };
     },
   });
-  Object.defineProperty(c.req.raw, "headers", { value, configurable: true });
+  // A request whose headers cannot be replaced cannot be watched, so its cookies count as read.
+  watch.isRead = !Reflect.defineProperty(c.req.raw, "headers", { value, configurable: true });
   return (state.cookies = watch);
 }
