@@ -1,7 +1,6 @@
 // A mistake in the options throws an error, and sizes may be strings.
 import { createCache } from "cachelet/cache";
 import { restHandler } from "cachelet/http";
-import { memory } from "cachelet/storage/memory";
 
 export default (test) => {
   test("an unknown option is an error that names it, but not its value", async (t) => {
@@ -21,7 +20,10 @@ export default (test) => {
 
   test("an invalid value of an option is an error", async (t) => {
     await t.rejects(t.open({ storage: "data" }), { name: "TypeError", message: /such as files\("data"\)/ });
-    await t.rejects(t.open(memory()), { name: "TypeError", message: /open\({ storage }\)/ });
+    await t.rejects(t.open({ description: "adapter", open() {} }), {
+      name: "TypeError",
+      message: /open\({ storage }\)/,
+    });
     await t.rejects(t.open({ scriptSteps: "many" }), { name: "RangeError", message: /scriptSteps must be a number/ });
     await t.rejects(t.open({ recover: "slavage" }), { name: "RangeError", message: /refuse, salvage/ });
   });
