@@ -14,6 +14,5 @@ export interface CacheLimitOptions {
 export function cacheLimits(cacheSize = 10_000, cacheBytes: Size = "64mb"): Required<Limits> {
   const maxBytes = toBytes("cacheBytes", cacheBytes);
   if (!(cacheSize >= 0)) throw new RangeError(`cacheSize must be 0 or more, got ${cacheSize}`);
-  if (!(maxBytes >= 0)) throw new RangeError(`cacheBytes must be 0 or more, got ${cacheBytes}`);
   return { maxEntries: cacheSize, maxBytes };
 }
