@@ -413,9 +413,9 @@ impl Map {
         const FULL: u64 = 1 << 20;
         let step = 1usize << self.shift;
         // The free bytes of a part count too, because its own holes cannot be used.
-        let load = |part: &Part| match self.holes[usize::from(part.class) + usize::from(part.used > 0)] {
-            holes if part.is_fixed || holes == 0 => FULL,
-            holes => FULL * step as u64 / holes as u64,
+        let loads = self.holes.map(|holes| (FULL * step as u64).checked_div(holes as u64).unwrap_or(FULL));
+        let load = |part: &Part| {
+            if part.is_fixed { FULL } else { loads[usize::from(part.class) + usize::from(part.used > 0)] }
         };
         let weigh = |part: &Part| [load(part), (part.blocks + part.used / BLOCK_COST) as u64, 0];
         let mut bytes = most;

@@ -4,17 +4,13 @@
 //! All of these are temporary needs. A *piece* is one contiguous allocation.
 
 use crate::engine::Engine;
-use crate::engine::memory::SHORT_REPLY;
+use crate::engine::memory::{PartBackoff, SHORT_REPLY};
 use crate::engine::residency::Eviction;
-use crate::keyspace::SEGMENTS;
 use crate::memory::{
     Need, RESERVE, UNCHECKED, buffer_growth, can_allocate_block, grow_buffer, longest_name, reserve_urgently,
 };
 use crate::rdb::UNIT;
 use crate::resp::Fault;
-
-/// With more keys than this, a walk over the heap is a noticeable pause.
-const MANY_KEYS: usize = 16 * SEGMENTS;
 
 /// An output of more than this size is checked before each command, and grows by at least as much.
 const OUTPUT_STEP: usize = 8 * SHORT_REPLY;
@@ -49,34 +45,46 @@ impl Engine {
             _ = need.fits() || self.provide(&need, Eviction::NONE);
         }
         if self.memory.usage().is_some_and(|usage| usage.is_close()) {
-            let short_parts = self.memory.short_parts;
-            let is_long = short_parts == 0 && [7 * UNIT, 4 * UNIT].into_iter().any(|bytes| self.fits_long_part(bytes));
-            let mut provide =
-                |bytes, eviction| can_allocate_block(bytes) || self.provide(Need::default().piece(bytes), eviction);
-            let fits = is_long
-                || provide(5 * UNIT / 2, Eviction::NONE)
-                || provide(SHORTEST_PART, Eviction::NONE)
-                || provide(4 * UNIT, Eviction::TEMPORARY);
+            self.memory.part_backoff.count_part();
+            let fits = [7 * UNIT, 4 * UNIT].into_iter().any(|bytes| self.fits_part(bytes, Self::provide_long_part))
+                || self.fits_part(5 * UNIT / 2, Self::provide_part)
+                || can_allocate_block(SHORTEST_PART)
+                || self.provide_part(SHORTEST_PART)
+                || can_allocate_block(4 * UNIT)
+                || self.provide(Need::default().piece(4 * UNIT), Eviction::TEMPORARY);
             if !fits {
                 // Without room for any part, the database could be neither saved nor replicated.
                 self.with_owners(|memory, owners| {
                     memory.compact_with_reserve(Need::default().piece(SHORTEST_PART), owners)
                 });
             }
-            let is_slow =
-                !is_long && (0..self.keyspace.databases()).any(|db| self.keyspace.database(db).len() > MANY_KEYS);
-            self.memory.short_parts = if is_slow { short_parts.checked_sub(1).unwrap_or(u8::MAX) } else { 0 };
         }
+    }
+
+    /// Whether a part of this size fits, if necessary after `provide`. A shorter part will do, so a failure is not repeated soon.
+    fn fits_part(&mut self, bytes: usize, provide: fn(&mut Self, usize) -> bool) -> bool {
+        if can_allocate_block(bytes) {
+            return true;
+        }
+        if self.memory.part_backoff.has_failed(bytes) {
+            return false;
+        }
+        let fits = provide(self, bytes);
+        if !fits {
+            self.memory.part_backoff = PartBackoff::after_failure(bytes);
+        }
+        fits
+    }
+
+    fn provide_part(&mut self, bytes: usize) -> bool {
+        self.provide(Need::default().piece(bytes), Eviction::NONE)
     }
 
     /// Tries to make room for a long part. That is only faster than a short one, so no data moves to the store for it: while
     /// a snapshot holds most keys back, each merge would write a page to free one key.
-    fn fits_long_part(&mut self, bytes: usize) -> bool {
-        if can_allocate_block(bytes) {
-            return true;
-        }
+    fn provide_long_part(&mut self, bytes: usize) -> bool {
         if !self.keyspace.stored.is_active() {
-            return self.provide(Need::default().piece(bytes), Eviction::NONE);
+            return self.provide_part(bytes);
         }
         self.compact_for(Need::default().piece(bytes));
         can_allocate_block(bytes)

@@ -32,7 +32,7 @@ pub(super) use piece::{Effort, UNWIELDY, relies_on_reserve};
 pub(super) use room::{LARGE, LISTED, add_largest_write, is_large, loads_library, registers, reply_bounds};
 pub(super) use rule::Cause;
 pub use state::Memory;
-pub(super) use state::{GARBAGE_BATCH, MAX_SPILL, SHORT_REPLY};
+pub(super) use state::{GARBAGE_BATCH, MAX_SPILL, PartBackoff, SHORT_REPLY};
 pub(super) use supply::Supply;
 
 use super::{Call, Engine, EngineHandler};

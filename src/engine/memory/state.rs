@@ -32,6 +32,28 @@ impl UrgentAttempt {
     }
 }
 
+/// The size of a snapshot's part for which compaction has recently failed. It would usually fail again for each of the next
+/// parts, and a failure takes dozens of walks over the heap.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::engine) struct PartBackoff {
+    bytes: usize,
+    parts_left: u8,
+}
+
+impl PartBackoff {
+    pub(in crate::engine) fn after_failure(bytes: usize) -> Self {
+        PartBackoff { bytes, parts_left: u8::MAX }
+    }
+
+    pub(in crate::engine) fn count_part(&mut self) {
+        self.parts_left = self.parts_left.saturating_sub(1);
+    }
+
+    pub(in crate::engine) fn has_failed(self, bytes: usize) -> bool {
+        self.parts_left > 0 && bytes >= self.bytes
+    }
+}
+
 /// The memory limits of an engine, its source of usage data, and the state of eviction and compaction.
 #[derive(Debug, Default)]
 pub struct Memory {
@@ -89,9 +111,7 @@ pub struct Memory {
     pub(super) largest_value: Option<Handle>,
     /// The size of the last need that the engine tried to provide, for error messages.
     pub(in crate::engine) last_missed: usize,
-    /// How many short snapshot parts remain before compaction is tried again for a long one. With many keys, a failed
-    /// compaction is slow.
-    pub(in crate::engine) short_parts: u8,
+    pub(in crate::engine) part_backoff: PartBackoff,
     /// The last call of [`Memory::compact_with_reserve`], if it has failed.
     pub(super) failed_with_reserve: Option<UrgentAttempt>,
     /// The last attempt to move data out has failed for lack of space in the store.
