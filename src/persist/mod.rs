@@ -89,6 +89,11 @@ pub fn is_blank_manifest(bytes: &[u8]) -> bool {
     matches!(manifest::Manifest::read(bytes), Ok(manifest::Found::Manifest(manifest)) if manifest.snapshot == 0)
 }
 
+/// Whether these bytes are an intact manifest that no log follows.
+pub fn is_snapshot_only_manifest(bytes: &[u8]) -> bool {
+    matches!(manifest::Manifest::read(bytes), Ok(manifest::Found::Manifest(manifest)) if !manifest.log)
+}
+
 /// The manifest that a store has until its first snapshot is complete.
 pub fn blank_manifest() -> Vec<u8> {
     manifest::Manifest::default().write(usize::MAX).and_then(|mut objects| objects.pop()).unwrap_or_default().1

@@ -28,6 +28,11 @@ impl Door {
         crate::persist::is_blank_manifest(bytes)
     }
 
+    /// Whether a store with this manifest was last saved without a log.
+    pub fn is_snapshot_only_manifest(&self, bytes: &[u8]) -> bool {
+        crate::persist::is_snapshot_only_manifest(bytes)
+    }
+
     /// Sets whether imports load a starting server's own data, regardless of its role, slots and `maxmemory`.
     pub fn import_at_start(&mut self, is_starting: bool) {
         self.inner.engine.loading.imports_at_start = is_starting;

@@ -192,6 +192,17 @@ describe("startup", { concurrency: 3 }, () => {
       for (const key of KEYS) assert.equal(await server.ask("GETRANGE", key, 0, key.length - 1), key);
     });
 
+  for (const workers of [0, 2])
+    test(`without options, a store keeps its log although the log is empty, with ${workers} workers`, async () => {
+      const dir = folder();
+      let server = await start(dir, ["--appendonly", "yes"], { workers });
+      await server.ask("SET", "key", "value");
+      await server.ask("SAVE");
+      await server.stop();
+      server = await start(dir, [], { workers });
+      assert.deepEqual(await server.ask("CONFIG", "GET", "appendonly"), ["appendonly", "yes"]);
+    });
+
   test("with an empty save, it writes nothing until it is asked to, and reloads what it saved", async () => {
     const dir = folder();
     let server = await start(dir, NO_SAVE);

@@ -2,10 +2,10 @@
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { type HostSettings, UsageError } from "../options.js";
-import { layoutOf, storeHasLog } from "../transfer/layout.js";
+import { layoutOf } from "../transfer/layout.js";
 import { NOTICE, WARNING } from "./log.js";
 import { isRedisLog, redisFilesIn } from "./redis-data.js";
-import { holdsData, unusableDirectory } from "./server-store.js";
+import { holdsData, holdsLog, unusableDirectory } from "./server-store.js";
 import type { Source, Startup } from "./startup.js";
 import { finishSwap } from "./swap.js";
 
@@ -64,9 +64,10 @@ function sources(root: string, isNamed: boolean, { door, parameter, settings }: 
   return settings.workers > 0 ? [...clusters, ...single, ...redis] : [...single, ...clusters, ...redis];
 }
 
-function hasLog(source: Source, { parameter }: Startup): boolean {
+function hasLog(source: Source, { door, parameter }: Startup): boolean {
   if (source.kind === "redis") return isRedisLog(source.path, parameter);
-  return source.kind === "single" ? storeHasLog(source.path) : source.workers.some(({ store }) => storeHasLog(store));
+  const stores = source.kind === "single" ? [source.path] : source.workers.map(({ store }) => store);
+  return stores.some((store) => holdsLog(store, door));
 }
 
 /** Whether the server can load the data as it is. Additional workers start without slots. */

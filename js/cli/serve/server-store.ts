@@ -23,6 +23,14 @@ export function holdsData(directory: string, door: Door): boolean {
   return !door.rarely((engine) => engine.is_blank_manifest(manifest));
 }
 
+/** Whether a directory holds a store that logs its writes. A corrupt one counts, because salvaging it may find a log. */
+export function holdsLog(directory: string, door: Door): boolean {
+  if (!holdsData(directory, door)) return false;
+  if (storeFiles(directory)[0] !== MANIFEST_NAME) return true;
+  const manifest = readFileSync(join(directory, MANIFEST_NAME));
+  return !door.rarely((engine) => engine.is_snapshot_only_manifest(manifest));
+}
+
 /** The error of a server that cannot lock or write its data directory. */
 export function unusableDirectory(cause: unknown, { asksForStorage }: HostSettings): UsageError {
   const withoutPersistence = asksForStorage ? 'replace the persistence options with --save ""' : 'pass --save ""';

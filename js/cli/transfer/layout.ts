@@ -51,10 +51,6 @@ export const storeFiles = (directory: string): string[] =>
 /** A store that has lost its manifest still counts, so that opening it reports the damage. */
 const hasStore = (directory: string): boolean => storeFiles(directory).length > 0;
 
-/** Whether a store has logged writes after its snapshot. */
-export const storeHasLog = (directory: string): boolean =>
-  storeFiles(directory).some((name) => name.startsWith("log_"));
-
 /** Whether a store keeps values outside memory, with `maxstorage`. */
 export const hasStoredValues = (directory: string): boolean => databaseFiles(directory).some(isPack);
 
