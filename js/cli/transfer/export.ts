@@ -13,7 +13,7 @@ import { BUFFERED, fromDatabase, listLibraries, toLog } from "./copy.js";
 import { clusterIn, openForExport, type StoppedCluster, watchUnused } from "./directory.js";
 import { layoutOf } from "./layout.js";
 import { checkDestination, writeOutput } from "./output.js";
-import { checkReplication, watchBytes, watchKeys } from "./report.js";
+import { watchBytes, watchKeys } from "./report.js";
 import { redact } from "./secrets.js";
 import { serverAt } from "./server.js";
 import type { SourceAddress } from "./source/address.js";
@@ -86,9 +86,9 @@ async function exportServer(options: Options): Promise<Written> {
   try {
     const masters = await server.masters();
     const total = await totalKeys(masters);
-    for (const master of masters) checkReplication(master.name, await infoOf(master, "replication"), total);
-    const libraries: Libraries = new Map();
     const omissions = new Omissions(false);
+    for (const master of masters) omissions.checkReplication(master.name, await infoOf(master, "replication"), total);
+    const libraries: Libraries = new Map();
     for (const master of masters) await findLibraries(master, await readInfo(master), libraries, omissions);
     const isIncomplete = omissions.count > 0;
     const batches = watchKeys(server.keys(), `writing ${options.path}`, total, options);

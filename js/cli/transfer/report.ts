@@ -1,5 +1,5 @@
 // Messages and progress lines of import and export.
-import { type Batches, type Item, TransferError } from "../../redis-files/items.js";
+import type { Batches, Item } from "../../redis-files/items.js";
 import { watched } from "./progress.js";
 import { redact } from "./secrets.js";
 
@@ -11,14 +11,6 @@ interface Options {
 }
 
 export const warn = (text: string): void => void process.stderr.write(`cachelet: ${redact(text)}\n`);
-
-/** A replica that has never synchronized answers as if the data set were empty. `info` is its reply to INFO. */
-export function checkReplication(name: string, info: Map<string, string>, keys: number): void {
-  if (info.get("master_link_status") !== "down") return;
-  const problem = `${name} is a replica that is not connected to its master`;
-  if (keys === 0) throw new TransferError(`${problem}, and has no data. Export from the master`);
-  warn(`${problem}, so its data may be out of date`);
-}
 
 export const watchKeys = (batches: Batches, label: string, total: number, options: Options): AsyncGenerator<Item[]> =>
   watched(batches, { label: redact(label), total, unit: "keys", of: ({ length }) => length, logs: options.progress });

@@ -306,3 +306,16 @@ test("an import fails if the server evicts its keys, and an export if a replica 
   await server.link.call("REPLICAOF", "127.0.0.1", master.port);
   await exportFails(/is a replica that is not connected to its master, and has no data/, "-p", server.port);
 });
+
+test("the export of a replica that has lost its master is incomplete", async () => {
+  const server = await redis(folder());
+  await server.link.call("SET", "key", "value");
+  const master = await redis(folder(), "--repl-diskless-sync-delay", "1000");
+  await server.link.call("REPLICAOF", "127.0.0.1", master.port);
+  for (const source of [["-p", server.port], [`redis://127.0.0.1:${server.port}`]]) {
+    const file = join(folder(), "dump.rdb");
+    const args = source.length === 1 ? [...source, file] : [file, ...source];
+    await fails(/not copied: the master's latest writes/, "export", ...args);
+    assert.deepEqual([existsSync(file), existsSync(`${file}.incomplete`)], [false, true]);
+  }
+});

@@ -1,5 +1,6 @@
 // Names everything that could not be copied from a source, as soon as it is known.
 import { isUtf8 } from "node:buffer";
+import { TransferError } from "../../../redis-files/items.js";
 import { warn } from "../report.js";
 
 /** The whole name, with `\xff` escapes if it is not text, as redis-cli prints it. */
@@ -34,6 +35,14 @@ export class Omissions {
   addFlaw(db: number, key: Uint8Array, reason: string): void {
     this.count++;
     warn(`incomplete: ${describe(db, key)}: ${reason}`);
+  }
+
+  /** A replica that has never synchronized answers as if the data set were empty. `info` is its reply to INFO. */
+  checkReplication(name: string, info: Map<string, string>, keys: number): void {
+    if (info.get("master_link_status") !== "down") return;
+    const problem = `${name} is a replica that is not connected to its master`;
+    if (keys === 0) throw new TransferError(`${problem}, and has no data. Export from the master`);
+    this.add("the master's latest writes", `${problem}. If the master is lost, send it REPLICAOF NO ONE first`);
   }
 
   addUnsupported(db: number, key: Uint8Array, type: string): void {

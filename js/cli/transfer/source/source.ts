@@ -9,7 +9,7 @@ import type { Options } from "../arguments.js";
 import { Cluster } from "../cluster.js";
 import { Connection } from "../connection.js";
 import { KeyIndex } from "../key-index.js";
-import { checkReplication, warn, watchKeys } from "../report.js";
+import { warn, watchKeys } from "../report.js";
 import type { SourceAddress } from "./address.js";
 import { LimitedRunner } from "./limits.js";
 import { Omissions } from "./omissions.js";
@@ -144,7 +144,7 @@ export class LiveSource {
         databases.add(db);
         total += keys;
       }
-      checkReplication(master.name, info, total);
+      this.#omissions.checkReplication(master.name, info, total);
       if (this.#options.match === undefined) await findLibraries(runner, info, this.libraries, this.#omissions);
     }
     return { databases: [...databases], total };
