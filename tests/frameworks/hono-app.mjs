@@ -66,6 +66,10 @@ export function appOf({ Hono, stream, cache, session, createCache }, db) {
     const response = await app.request("/me/all", { headers: FORWARDERS[c.req.param("how")](c) }, c.env);
     return c.text((await response.json()).name ?? "guest");
   });
+  app.get("/kept/forwarded", async (c) => {
+    const response = await app.fetch(new Request("http://localhost/me/all", c.req.raw), c.env);
+    return c.text((await response.json()).name ?? "guest");
+  });
   app.get("/kept/copied", (c) => {
     const copies = [new Request(c.req.raw), c.req.raw.clone(), new Request("http://other.test", c.req.raw)];
     return c.json([...copies, new Response(null, { headers: c.req.raw.headers })].map((one) => one.headers.get("dnt")));

@@ -146,8 +146,8 @@ for (const place of ["a database of the process", "a server", "a Durable Object"
   test(`${place}: a page that forwards the session cookie is cached only for visitors without one`, async () => {
     const visitors = { guest: {} };
     for (const name of ["ada", "bob"]) visitors[name] = { cookie: cookieOf(await post(`/me/sign-in/${name}`)) };
-    for (const how of ["cookie", "record", "headers", "copy"]) {
-      const path = `/kept/rendered/${how}`;
+    const rendered = ["cookie", "record", "headers", "copy"].map((how) => `/kept/rendered/${how}`);
+    for (const path of [...rendered, "/kept/forwarded"]) {
       for (const name of ["ada", "bob", "guest", "ada"])
         assert.equal(await text(path, { headers: visitors[name] }), name);
       assert.equal((await ask(path)).headers.get("cache-status"), "Cachelet; hit");

@@ -7,10 +7,10 @@ import { Cache } from "../../cache/index.js";
 import { checkOptions, type OptionNames, type Size, toBytes, warnOnce } from "../../errors/options.js";
 import { copyBody, isStreaming, watchStreamHelpers } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
-import { watchCookies } from "./cookie-reads.js";
 import { clientSource } from "./database.js";
 import { endToEnd, freshnessLifetime, hasDirective, initialAge, listOf } from "./http-caching.js";
 import { personalHeader } from "./personal-headers.js";
+import { rawRequest, watchRequest } from "./request-watch.js";
 import { encodeBody, responseFrom, type StoredResponse } from "./stored-response.js";
 
 /** Options of {@link cache}. */
@@ -94,7 +94,7 @@ const hasEditableResponse = (c: Context): boolean => c.finalized && c.res.status
 
 /** The hosts that proxies report. Behind one, the URL may have the same host for several sites. */
 function forwardedHosts(c: Context): string[] {
-  const { headers } = c.req.raw;
+  const { headers } = rawRequest(c);
   const standard = headers.get("Forwarded")?.match(/(?<=\bhost="?)[^";,]+/gi) ?? [];
   const hosts = [...listOf(headers.get("X-Forwarded-Host")), ...listOf(standard)];
   return hosts.filter((host) => host !== new URL(c.req.url).host);
@@ -113,7 +113,7 @@ function handlerSaysPublic(c: Context, outer: Headers): boolean {
 }
 
 function respondWith(c: Context, stored: StoredResponse, outer: Headers): void {
-  const response = responseFrom(stored, c.req.raw.headers, outer);
+  const response = responseFrom(stored, rawRequest(c).headers, outer);
   // Older versions of Hono 4 leave the headers that were set directly on c.res out of `outer`.
   for (const [name, value] of c.res.headers)
     if (!outer.has(name) && name !== "content-type") response.headers.set(name, value);
@@ -165,7 +165,7 @@ class ResponseCache {
   /** Handles a GET or HEAD request. */
   async serve(c: Context, next: () => Promise<void>): Promise<void> {
     // Not even `public` or `vary` overrides this header, because a hit would skip the check of the credentials.
-    if (c.req.raw.headers.has("Authorization")) {
+    if (rawRequest(c).headers.has("Authorization")) {
       await next();
       if (hasEditableResponse(c)) reportStatus(c, "fwd=bypass", "request header authorization");
       return;
@@ -188,7 +188,7 @@ class ResponseCache {
 
   /** Responds from the cache and returns undefined, or prepares to store the handler's response. */
   async #lookUp(c: Context): Promise<Miss | undefined> {
-    const request = watchCookies(c).headers;
+    const request = watchRequest(c).request.raw.headers;
     const resource = await this.#resourceOf(c);
     const key = this.#keyOf(c, resource);
     // Reading c.res instead would make Hono prefer these headers to the handler's.
@@ -270,7 +270,7 @@ class ResponseCache {
 
   /** An absent header is "" and an empty one is null. Other releases invalidate the same keys during a rollout. */
   #keyOf(c: Context, resource: unknown): string {
-    const values = this.#vary.map((name) => watchCookies(c).headers.get(name));
+    const values = this.#vary.map((name) => rawRequest(c).headers.get(name));
     return JSON.stringify([resource, ...values.map((value) => (value === "" ? null : (value ?? "")))]);
   }
 
@@ -285,14 +285,14 @@ class ResponseCache {
     return !personal && (audience === "anonymous" || (audience === "cookieless" && !request.has("Cookie")));
   }
 
-  /** Whether the application has read cookies that are not in the key. */
+  /** Whether the application may have read cookies that are not in the key. */
   #readsCookies(c: Context): boolean {
-    return watchCookies(c).isRead && !this.#vary.includes("cookie");
+    return watchRequest(c).hasRevealedCookies && !this.#vary.includes("cookie");
   }
 
   /** Whether the response may depend on the request's session cookie, although the session is unused. */
   #mayDependOnCookie(c: Context, followsMiddleware: boolean): boolean {
-    if (!watchCookies(c).headers.has("Cookie") || this.#vary.includes("cookie")) return false;
+    if (!rawRequest(c).headers.has("Cookie") || this.#vary.includes("cookie")) return false;
     // On a route without session(), earlier middleware may have authenticated by that cookie before the watch began.
     return this.#readsCookies(c) || (followsMiddleware && stateOf(c).sessions.length === 0);
   }
@@ -332,9 +332,9 @@ class ResponseCache {
   ): Promise<void> {
     const chunks = await copyBody(c, this.#maxBytes, MAX_STREAM_MS);
     // A streaming handler can use the session until its body ends, and may end it early if the client has left.
-    if (!chunks || usesSession(c) || c.req.raw.signal?.aborted) return;
+    if (!chunks || usesSession(c) || rawRequest(c).signal?.aborted) return;
     if (head.audience === "anonymous" && this.#readsCookies(c)) {
-      if (watchCookies(c).headers.has("Cookie")) return;
+      if (rawRequest(c).headers.has("Cookie")) return;
       head = { ...head, audience: "cookieless" };
     }
     const body = encodeBody(chunks, new Headers(head.headers));

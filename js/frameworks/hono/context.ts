@@ -15,15 +15,15 @@ export interface Admission {
   readonly charge: readonly unknown[];
 }
 
-export interface CookieWatch {
-  /** The request's headers. Reading them here does not count. */
-  readonly headers: Headers;
-  /** Whether the application has read the `Cookie` header. */
-  isRead: boolean;
+export interface RequestWatch {
+  /** The `c.req` from before the watch began. Using it does not count. */
+  readonly request: Context["req"];
+  /** Whether the application has had access to the `Cookie` header. */
+  hasRevealedCookies: boolean;
 }
 
 export interface RequestState {
-  cookies?: CookieWatch;
+  watch?: RequestWatch;
   /** The decisions of all `rateLimit()` middleware so far. */
   admissions?: Admission[];
   /** The sessions of all middleware so far. `c.var.session` is only the last of them. */

@@ -3,7 +3,7 @@
 // harmless headers: `CF-Access-Jwt-Assertion` with `CF-Ray`, and `X-Forwarded-User` with `X-Forwarded-For`.
 import type { Context } from "hono";
 import { stateOf } from "./context.js";
-import { watchCookies } from "./cookie-reads.js";
+import { rawRequest } from "./request-watch.js";
 import { cookiesIn, hasIdForm, isOwnId } from "./session-id.js";
 
 /** The headers that clients and proxies add to the requests of every visitor, by their source. */
@@ -62,7 +62,7 @@ function hasOnlySessions(c: Context, header: string): boolean {
 
 /** Returns the name of a request header that may identify the visitor, and that `vary` does not put in the key. */
 export function personalHeader(c: Context, vary: readonly string[]): string | undefined {
-  for (const [name, value] of watchCookies(c).headers) {
+  for (const [name, value] of rawRequest(c).headers) {
     if (IMPERSONAL.has(name) || vary.includes(name)) continue;
     if (name !== "cookie" || !hasOnlySessions(c, value)) return name;
   }

@@ -8,6 +8,7 @@ import { checkAmount, type RateLimiterOptions, settingsOf } from "../../rate-lim
 import { type Database, editableHeaders, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
 import { callerOf, claimCounter, endRegistration, registerCall } from "./rate-limit-calls.js";
+import { rawRequest } from "./request-watch.js";
 
 /** Options of {@link rateLimit}, which include those of `rateLimiter()`. */
 export type RateLimitOptions = RateLimiterOptions & {
@@ -33,7 +34,7 @@ const PROXY_HEADERS = ["X-Forwarded-For", "X-Real-IP", "Forwarded"];
 function visitorKey(c: Context): string {
   const { incoming, remoteAddr } = (c.env ?? {}) as ServerBindings;
   // Cloudflare sets its headers. On any other platform, the visitor could choose them.
-  const address = isWorkers ? connectingIp(c.req.raw) : (incoming?.socket?.remoteAddress ?? remoteAddr?.hostname);
+  const address = isWorkers ? connectingIp(rawRequest(c)) : (incoming?.socket?.remoteAddress ?? remoteAddr?.hostname);
   // A call of `app.request()` has no visitor.
   if (!address && c.req.url.startsWith("http://localhost/")) return "unknown";
   const key = ipKey(address);

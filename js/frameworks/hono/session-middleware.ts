@@ -6,9 +6,9 @@ import { type Duration, milliseconds } from "../../errors/duration.js";
 import { checkOptions, type OptionNames } from "../../errors/options.js";
 import { beforeBodyEnds, isStreaming } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
-import { watchCookies } from "./cookie-reads.js";
 import { clientSource } from "./database.js";
 import { isPublic, makePrivate } from "./http-caching.js";
+import { watchRequest } from "./request-watch.js";
 import { sessionIdsIn } from "./session-id.js";
 import { lookUp } from "./session-lookup.js";
 import { SessionStore } from "./session-store.js";
@@ -147,7 +147,7 @@ export function session(db: Database, options: SessionOptions = {}): MiddlewareH
     }
 
     const store = new SessionStore(asyncClientOf(clientOf(c)), prefix, ttl, timeout);
-    const lookup = await lookUp(store, sessionIdsIn(watchCookies(c).headers.get("Cookie") ?? "", cookie));
+    const lookup = await lookUp(store, sessionIdsIn(watchRequest(c).request.header("Cookie") ?? "", cookie));
     const current = new Session(store, lookup);
     sessions.push({ session: current, cookie, db, settings });
     c.set("session", current);
