@@ -2,6 +2,8 @@
 // promise are closed before it, when the program has nothing left to do: that keeps it a moment longer.
 import type { Cachelet } from "../client/client.js";
 import type { Instance } from "../database/instance.js";
+import { warnOnce } from "../errors/options.js";
+import { ERASE_NOTHING } from "../generated/numbers.js";
 
 /** How a platform tells that a program ends. */
 export interface Ending {
@@ -42,9 +44,19 @@ export function settledAtExit(db: Cachelet, ending: Ending): Cachelet {
   return db;
 }
 
+/** A new store is not durable until its first snapshot is complete, but loses nothing without a write. */
+function hasUnstoredWrites(door: Instance["door"]): boolean {
+  const isUnchanged = door.logs() && door.rarely((engine) => engine.last_effect() === engine.recovered_effect());
+  return !isUnchanged && !door.isDurable(door.requestDurable(ERASE_NOTHING));
+}
+
 function settleNow({ closed, door, persistence }: Instance): void {
   try {
-    if (!closed && (door.logs() || door.savesAtEnd())) persistence?.flush();
+    if (closed || !persistence || !(door.logs() || door.savesAtEnd())) return;
+    persistence.flush();
+    // Nothing can wait for an asynchronous store any more.
+    if (!persistence.store.synchronous && hasUnstoredWrites(door))
+      warnOnce(`the process is exiting before ${persistence.store.description} has stored the latest writes. Await db.close() first`);
   } catch {
     // It ends; there is nobody to tell.
   }

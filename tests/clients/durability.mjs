@@ -272,6 +272,25 @@ db.incr("a");
   }
 });
 
+test("Deno.exit() reports the writes that Deno KV has not committed", () => {
+  const stderrAfter = (step) => {
+    const folder = mkdtempSync(join(root, "kv-"));
+    const path = join(folder, "exit.mjs");
+    writeFileSync(
+      path,
+      `import { open } from ${JSON.stringify(`${dist}platform/deno.js`)};
+import { denoKV } from ${JSON.stringify(`${dist}storage/deno-kv.js`)};
+const db = await open({ storage: denoKV(Deno.args[0]) });
+${step};
+Deno.exit();
+`,
+    );
+    return spawnSync(deno, ["run", "-A", "--unstable-kv", path, join(folder, "kv.db")], { encoding: "utf8", timeout: 20_000 }).stderr;
+  };
+  assert.match(stderrAfter('db.incr("a")'), /exiting before Deno KV .* has stored the latest writes/);
+  for (const step of ['db.get("a")', 'await db.asyncClient().incr("a")']) assert.equal(stderrAfter(step), "");
+});
+
 describe("a program on Deno KV that is ended from outside", () => {
   for (const [how, source, signal] of [
     ["killed, on a file", "denoKV(Deno.args[0])", "SIGKILL"],
@@ -315,7 +334,9 @@ describe("a start", () => {
     const ended = once(child, "exit");
     let raw;
     while (!raw) raw = await Raw.open(port).catch(() => sleep(2));
-    const keys = await raw.call("DBSIZE");
+    let keys;
+    do keys = await raw.call("DBSIZE");
+    while (keys.code === "LOADING");
     const ms = performance.now() - begun;
     await raw.close();
     child.kill();
