@@ -193,6 +193,16 @@ const scenarios = {
     same(callsOf("later"), []);
   },
 
+  async addedAfterTtl(env) {
+    const stub = () => env.INHERITING.getByName("ttl");
+    withoutHandler.add("ttl");
+    await stub().call("SET", "key", "value", "EX", 600);
+    same(typeof (await stub().getAlarm()), "number");
+    withoutHandler.delete("ttl");
+    await restart(stub());
+    same([await stub().runAlarm(), callsOf("ttl")], [false, []]);
+  },
+
   async vitest(env) {
     const stub = env.INHERITING.getByName("vitest");
     await stub.call("SET", "key", "value", "EX", 600);
@@ -234,5 +244,7 @@ describe("a class's alarm()", { concurrency: true }, () => {
       run("ownAlarmOnly", binding));
   test("runs if its alarm wakes the object with a backup that is due at once", () => run("wakesIntoFirstBackup"));
   test("does not run for a backup's alarm that was set before the class had that method", () => run("addedLater"));
+  test("does not run for an expiration's alarm that was set before the class had that method", () =>
+    run("addedAfterTtl"));
   test("passes the cacheletAlarmIsDue guard when a test runner calls it", () => run("vitest"));
 });

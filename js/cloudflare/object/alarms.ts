@@ -3,8 +3,7 @@
 // The alarm methods of `ctx.storage` are replaced with ones that manage the application's alarm, and the real alarm is set
 // to the earlier of the two times. After waking, the engine reports its time again, but the application's must be stored.
 // Until Cachelet first needs an alarm, the real one is the application's. From then on, a row holds that time.
-// A class without alarm() gets that row only if the table exists, as it does with backups. Without the row, a deploy that
-// adds the method takes a pending alarm for the application's.
+// A class without alarm() gets that row too, or a deploy that adds the method would take a pending alarm for the application's.
 //
 // A time of Infinity means no alarm.
 import { warnOnce } from "../../errors/options.js";
@@ -206,7 +205,6 @@ export class Alarms {
       else if (invocation.keepsRetry) this.#realAt = UNKNOWN;
       await (this.#reading ?? this.#write());
     }
-    if (!handler && !this.#hasRow && this.#internalAt < Infinity) this.#ensureRow();
   }
 
   async #getApplication(options: unknown): Promise<number | null> {
@@ -247,7 +245,9 @@ export class Alarms {
   /** Updates the row and the real alarm. Each costs a row written, so unchanged values are skipped. */
   async #write(options?: unknown): Promise<void> {
     if (this.#reading || this.#invocation?.keepsRetry) return;
-    const needsRow = this.#storedAt !== undefined || (this.#internalAt < Infinity && this.#owner.hasHandler());
+    const hasHandler = this.#owner.hasHandler();
+    if (!hasHandler && this.#internalAt < Infinity) this.#ensureRow();
+    const needsRow = this.#storedAt !== undefined || (hasHandler && this.#internalAt < Infinity);
     if (needsRow && this.#storedAt !== this.#applicationAt) {
       this.#writes++;
       this.#putRow();
@@ -269,12 +269,15 @@ export class Alarms {
   }
 
   #ensureRow(): void {
+    if (this.#hasRow) return;
     try {
-      if (!this.#table.exists()) return;
-      if (this.#table.read("alarm").length === 0) this.#table.atomically(() => this.#putRow());
+      if (this.#table.read("alarm").length === 0) {
+        this.#writes++;
+        this.#table.atomically(() => this.#putRow());
+      }
       this.#hasRow = true;
     } catch (error) {
-      // The next alarm tries again.
+      // The alarm must still be set, because expiring keys free space. The next one tries again.
       if (!isFullError(error)) throw error;
     }
   }
