@@ -50,6 +50,7 @@ export class Cachelet<B = string> {
     const isView = typeof role === "object";
     this.instance = instance;
     this.session = isView ? role.session : instance.door.open(true);
+    if (!isView) instance.onClientSession?.(this.session);
     this.isBinary = isView;
     this.#subscriptions = isView ? role.#subscriptions : new Set();
     this.copies = instance.door.copies;

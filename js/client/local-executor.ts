@@ -36,6 +36,7 @@ export class LocalExecutor implements Executor {
   constructor(instance: Instance) {
     this.#instance = instance;
     this.#session = instance.door.open(true);
+    instance.onClientSession?.(this.#session);
     ({
       connect: this.connect,
       whyEnded: this.whyEnded,

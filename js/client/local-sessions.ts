@@ -11,6 +11,7 @@ export function sessionsOf(instance: Instance): Sessions {
     isForRequests: instance.isForRequests,
     connect(transport) {
       const connection = instance.connect(transport, { internal: true });
+      instance.onClientSession?.(connection.id!);
       if (instance.isForRequests) instance.door.rarely((engine) => engine.set_asking(connection.id!));
       return connection;
     },

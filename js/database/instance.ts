@@ -63,6 +63,8 @@ export class Instance {
   join: Join = (...to) => link(this.dial, ...to);
   /** How those are connected that speak TLS. */
   dialSecured: Dial = () => Promise.reject(new Error("no TLS certificates are configured"));
+  /** Called with each session that an in-process client opens. */
+  onClientSession: ((session: number) => void) | undefined;
   /** What SHUTDOWN does; the host of a server replaces it. */
   onShutdown: () => void = () => void this.#end();
 

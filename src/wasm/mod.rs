@@ -275,6 +275,11 @@ impl Door {
         self.inner.engine.sessions.make_read_only(session);
     }
 
+    /// Refuses a session's writes to keys while this engine is a shard.
+    pub fn refuse_shard_writes(&mut self, session: SessionId) {
+        self.inner.engine.sessions.refuse_shard_writes(session);
+    }
+
     /// Leaves a session of the host itself out of INFO and CLIENT LIST.
     pub fn hide(&mut self, session: SessionId) {
         self.inner.engine.sessions.hide(session);

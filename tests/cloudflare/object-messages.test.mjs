@@ -23,9 +23,26 @@ export class Cache extends CacheletObject {
   }
 
   announceAndCrash(channel, message) {
-    this.db.set("{" + message + "}", 1);
+    // Without a pending check of the slots, call() writes before it returns.
+    void this.call("SET", "{" + message + "}", 1);
+    if (!this.db.exists("{" + message + "}")) throw new Error("the key was not written");
     this.db.publish(channel, message);
     this.ctx.abort("on purpose");
+  }
+
+  write(how) {
+    const { db } = this;
+    const ways = {
+      command: () => db.incr("a"),
+      transaction: () => Promise.try(() => db.multi().incr("a").exec()).catch((error) => Promise.reject(error.cause)),
+      script: () => db.eval("return redis.call('INCR', KEYS[1])", ["a"]),
+      client: () => db.client().incr("a"),
+      asyncClient: () => db.asyncClient().incr("a"),
+      blocking: () => db.asyncClient().blpop("{a}list", 1),
+      call: () => this.call("INCR", "a"),
+      read: () => db.get("a"),
+    };
+    return ways[how]();
   }
 
   restart() {
@@ -221,6 +238,17 @@ const scenarios = {
     await cache.close();
   },
 
+  async ownWrites(env) {
+    const cache = open(env, "own");
+    await cache.set("a", 0);
+    const shard = env.CACHE.getByName("own:3");
+    for (const how of ["command", "transaction", "script", "client", "asyncClient", "blocking"])
+      await rejects(shard.write(how), /this.db cannot write to a shard.*this.call/);
+    same(await cache.get("a"), "0");
+    same([await shard.write("call"), await shard.write("read"), await cache.get("a")], [1, "1", "1"]);
+    await cache.close();
+  },
+
   async plainSocket(env) {
     const cache = open(env, "socket");
     const restart = () => rejects(env.CACHE.getByName("socket:0").restart(), /restart/);
@@ -279,6 +307,7 @@ const startRunner = () =>
 const run = startRunner();
 
 const SCENARIOS = {
+  ownWrites: "a shard's methods write with call(), and this.db refuses every kind of write",
   everyWay: "scripts, functions, transactions and this.db reach each subscriber once, from every shard",
   orderAndCost: "a script's messages stay in order and take one call, and local ones take none",
   bothDirections: "shards that publish to each other do not nest their calls",

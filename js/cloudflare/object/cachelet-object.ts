@@ -182,7 +182,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       }) as Promise<T>;
   }
 
-  /** The synchronous client, for a subclass's own methods. */
+  /** The synchronous client, for a subclass's own methods. On a shard of a cluster, write with {@link call} instead. */
   get db(): Cachelet {
     if (!this.#db)
       throw new TypeError("this.db is not available in the constructor or field initializers. Use it in methods");
@@ -210,6 +210,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
       prepared: (instance) => {
         // The instance must never set a timer of its own. Scheduling starts below, once the store has been accepted.
         instance.onSchedule = () => {};
+        instance.onClientSession = (session) => instance.door.rarely((engine) => engine.refuse_shard_writes(session));
         following?.prepared(instance);
         instance.door.beforeRecovery = () => {
           settings.restore(instance.door);

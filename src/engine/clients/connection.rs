@@ -229,7 +229,7 @@ fn reset(engine: &mut Engine, mut call: Call) -> Handled {
     session.reply_mode = ReplyMode::On;
     session.no_evict = false;
     session.no_touch = false;
-    session.cluster_flags = Default::default();
+    session.cluster_flags.reset();
     engine.acl.assign_initial_user(session);
     engine.stop_listening(call.session);
     call.reply().simple("RESET");

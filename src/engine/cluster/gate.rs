@@ -16,6 +16,9 @@ const TRY_AGAIN: Fault = Fault::Text("TRYAGAIN Multiple keys request during reha
 const UNSERVED: Fault = Fault::Text("CLUSTERDOWN Hash slot not served");
 const DOWN: Fault = Fault::Text("CLUSTERDOWN The cluster is down");
 const READS_ONLY: Fault = Fault::Text("CLUSTERDOWN The cluster is down and only accepts read commands");
+const UNCHECKED_WRITE: Fault = Fault::Text(
+    "ERR this.db cannot write to a shard of a cluster, because its slots may have moved. Use await this.call(), or cluster()",
+);
 
 /// A summary of the keys of a request.
 #[derive(Default)]
@@ -86,6 +89,9 @@ fn route(
     let Some(slot) = keys.slot else { return Ok(None) };
     let some = |flag: u32| requests.iter().any(|(spec, _)| spec.has(flag));
     let uses_channels = requests.iter().any(|(spec, _)| uses_channels(spec));
+    if writes && cluster_flags.skips_slot_check {
+        return Err(UNCHECKED_WRITE);
+    }
     if !cluster.is_ok() {
         match (uses_channels, cluster.settings.reads_when_down) {
             (true, _) if !cluster.settings.shard_channels_when_down => return Err(DOWN),
@@ -119,7 +125,8 @@ impl ClusterNode {
     #[inline(never)]
     pub(in crate::engine) fn serves_locally(&self, session: &Session, command: &Command, args: Args) -> bool {
         let Some(cluster) = self.state.as_deref().filter(|_| super::IS_SUPPORTED) else { return false };
-        if session.cluster_flags.asking || self.holds_slots() || self.has_migrations() {
+        let needs_full_check = session.cluster_flags.asking || session.cluster_flags.skips_slot_check;
+        if needs_full_check || self.holds_slots() || self.has_migrations() {
             return false;
         }
         let (mut first, mut is_one) = (None, true);
@@ -179,6 +186,7 @@ impl ClusterNode {
                     "ERR Command '{name}' in script attempted to access keys that don't hash to the same slot"
                 ))
             }
+            UNCHECKED_WRITE => UNCHECKED_WRITE,
             UNSERVED => Fault::Text("ERR Script attempted to access a slot not served"),
             DOWN => Fault::Text("ERR Script attempted to execute a command while the cluster is down"),
             READS_ONLY => {

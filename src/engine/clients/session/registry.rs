@@ -272,6 +272,13 @@ impl Sessions {
         }
     }
 
+    /// Refuses a session's writes to keys while this engine is a shard.
+    pub fn refuse_shard_writes(&mut self, id: SessionId) {
+        if let Some(session) = self.get_mut(id) {
+            session.cluster_flags.skips_slot_check = true;
+        }
+    }
+
     /// Limits a session to the reads that a scoped token allows, for the rest of its life.
     pub fn set_scope(&mut self, id: SessionId, scope: Box<[u8]>) {
         self.make_read_only(id);

@@ -113,7 +113,7 @@ impl Transaction {
     }
 }
 
-/// The cluster flags that a client sets with ASKING and READONLY.
+/// The flags of a session that affect routing in a cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::engine) struct ClusterFlags {
     /// The previous command was ASKING.
@@ -122,6 +122,16 @@ pub(in crate::engine) struct ClusterFlags {
     pub asked: bool,
     /// READONLY.
     pub read_only: bool,
+    /// The session belongs to a Durable Object's own client. Its commands do not wait until a waking shard has checked its
+    /// slots, so it could write to a slot that has moved.
+    pub skips_slot_check: bool,
+}
+
+impl ClusterFlags {
+    /// Clears the flags that commands set.
+    pub fn reset(&mut self) {
+        *self = ClusterFlags { skips_slot_check: self.skips_slot_check, ..ClusterFlags::default() };
+    }
 }
 
 /// A session's CLIENT TRACKING options.
