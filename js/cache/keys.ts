@@ -5,10 +5,9 @@
 //   l@:…    the lock of the caller that is refreshing a stale value
 //   o:…     created by callers that wait for a load, to receive its outcome if it stores no value
 //   t:TAG   a tag's stamp. Deleting it invalidates every record that carries the stamp
-//   l:KEY   the stamp that all versions of an entry carry. Releases up to 0.3.0 have their refresh lock here, so their
-//           deletions invalidate every version too
+//   l:KEY   the stamp that all versions of an entry carry.
 //
-// With a version, the first three begin with k@VERSION:, l@VERSION: and o@VERSION:, which earlier releases never read.
+// With a version, the first three begin with k@VERSION:, l@VERSION: and o@VERSION:.
 import { literally } from "./below.js";
 
 /** How long a versioned entry without a TTL lasts. Nothing else would remove it after the next change of version. */

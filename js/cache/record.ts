@@ -7,15 +7,14 @@
 //   ID      distinguishes records with the same body
 //
 //   KIND  BODY
+//   0     a value, as written by a custom serializer
 //   1     a value, as JSON
 //   2     a value, as written by devalue
 //   3     a lock: its holder's `loadTimeout`
 //   4     the outcome of a load that stored no value, as JSON. ID is that of its lock
 //
-// Release 05911d7 wrote `[STALE, STAMPS]`, or an empty line if it had neither. Custom serializers still use that form.
-// The release reads `[KIND, STAMPS]` as stamps that match no tag, so it treats newer records as misses.
+// Older records have the header `[STALE, STAMPS]`, or an empty line if they have neither. They are read as kind 0.
 
-/** `plain` is a value in the form of 05911d7. */
 const KINDS = ["plain", "json", "devalue", "lock", "outcome"] as const;
 
 /** The stamp of each tag. */
@@ -34,8 +33,7 @@ const JSON_HEADER = "[0,[1]]\n";
 
 export function encode({ kind, body, stale = 0, stamps, id }: CacheRecord): string {
   const tagged = stamps && Object.keys(stamps).length > 0 ? [stamps] : [];
-  if (kind === "plain" && stale === 0 && tagged.length === 0 && id === undefined) return `\n${body}`;
-  const about = kind === "plain" ? (stamps ?? {}) : [KINDS.indexOf(kind), ...tagged];
+  const about = [KINDS.indexOf(kind), ...tagged];
   return `${JSON.stringify(id === undefined ? [stale, about] : [stale, about, id])}\n${body}`;
 }
 

@@ -7,18 +7,14 @@ import { isRepeatable, isWrite } from "../client/core/traits.js";
 import { isMarked, word } from "../client/marks.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
 import type { Arg, Decoder, Reply } from "../resp/codec.js";
-import { explainStartFailure, isStartFailure, requireRpc, RPC_VERSION, type VersionedStub } from "./rpc.js";
+import { explainStartFailure, isStartFailure, requireRpc, RPC_VERSION, type RpcReplies } from "./rpc.js";
 import { readReplies } from "./read-replies.js";
 import type { Duration } from "../errors/duration.js";
 
 /** The methods of a CacheletObject's stub, `env.CACHE.getByName("x")`, that a client uses. */
 export interface CacheletStub {
-  execute(
-    commands: readonly (readonly Arg[])[],
-    database: number,
-    streams: true,
-  ): Promise<Uint8Array | ReadableStream<Uint8Array>>;
-  attach(write: (bytes: Uint8Array) => void, ended: () => void): unknown;
+  execute(commands: readonly (readonly Arg[])[], database: number, streams: true, version: number): Promise<RpcReplies>;
+  attach(write: (bytes: Uint8Array) => void, ended: () => void, version: number): unknown;
   durable(): Promise<void>;
 }
 
@@ -181,7 +177,7 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
         if (!this.#isRetry) this.#stub = undefined;
       }
       const stub = (this.#stub ??= this.#access.stub(this.#isRetry));
-      const body = await requireRpc<VersionedStub>(stub, "execute").execute(commands, database, true, RPC_VERSION);
+      const body = await requireRpc<S>(stub, "execute").execute(commands, database, true, RPC_VERSION);
       await readReplies(
         body,
         sent,
@@ -260,7 +256,7 @@ class ObjectConnection<S extends CacheletStub> implements Connection {
           this.#access.onReplyBytes?.(bytes.length);
           onData(bytes);
         };
-        const session = (stub as VersionedStub).attach(write, onEnd, RPC_VERSION) as SessionStub;
+        const session = stub.attach(write, onEnd, RPC_VERSION) as SessionStub;
         return {
           send: (bytes) => {
             received = session.receive(bytes).catch((error: StubError) => {

@@ -3,26 +3,18 @@
 //   execute(commands, database, streams, version)   one RESP3 reply per command
 //   attach(write, ended, version)                   a session
 //
-// The version is the last argument, so objects that predate it ignore it, and it is 1 if the caller omits it.
-//
-//   1   Replies are bytes, or a stream if they are large.
-//   2   Replies may also be a string, if they are ASCII. Workers RPC returns a string faster than a Uint8Array.
+// Replies are bytes, a stream if they are large, or a string if they are ASCII. Workers RPC returns a string faster than
+// a Uint8Array. Applications may call `execute` without `streams` and `version`, and then always get bytes.
 import type { Exchange } from "../client/core/endpoint.js";
 import { ReplyError, StorageError } from "../errors/index.js";
-import { type Arg, Decoder, type Reply } from "../resp/codec.js";
+import { Decoder, type Reply } from "../resp/codec.js";
 import { encode } from "../resp/text.js";
 
-/** An object refuses callers with a higher version, so raise it only for calls that this release would misread. */
+/** An object refuses callers with any other version, so raise it only for calls that the previous release would misread. */
 export const RPC_VERSION = 2;
 
 /** The result of `execute`. */
 export type RpcReplies = string | Uint8Array | ReadableStream<Uint8Array>;
-
-/** A stub's methods with their version parameter, which is not part of the public types. */
-export interface VersionedStub {
-  execute(commands: readonly (readonly Arg[])[], database: number, streams: true, version: number): Promise<RpcReplies>;
-  attach(write: (bytes: Uint8Array) => void, ended: () => void, version: number): unknown;
-}
 
 /** The options of `namespace.get()`. */
 export interface StubOptions {
@@ -40,11 +32,15 @@ export const stubOptions = (locationHint: string | undefined, isRetry = false): 
   ...(isRetry && { retry: { maxRetries: 0 } }),
 });
 
-/** Refuses a caller from a release that this one cannot understand. */
-export function checkRpcVersion(version: number): void {
-  if (version <= RPC_VERSION) return;
+/** The remedy for a caller with another version of a protocol. */
+export const DEPLOY_SAME_RELEASE =
+  "Deploy the same Cachelet release to the calling Worker and to the one that exports the class";
+
+/** Refuses a caller with another version. */
+export function checkRpcVersion(version: number | undefined): void {
+  if (version === RPC_VERSION) return;
   throw new ReplyError(
-    `ERR the caller uses RPC version ${version}, but this object supports only versions up to ${RPC_VERSION}. Deploy the newer Cachelet release to the Worker that exports its class`,
+    `ERR the caller has RPC version ${version ?? "none"}, but this object supports only version ${RPC_VERSION}. ${DEPLOY_SAME_RELEASE}`,
   );
 }
 

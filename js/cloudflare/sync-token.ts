@@ -12,8 +12,8 @@
 //     so nobody can make a token arrive before its writes.
 //   - It was requested more than MAX_CLOCK_SKEW_MS after the token's time. Old tokens therefore cost nothing.
 //
-// The token names no shard and no log position. Restarts, restores and reshardings cannot invalidate it, it needs no reply
-// from the object, and objects of earlier releases honor it.
+// The token names no shard and no log position. Restarts, restores and reshardings cannot invalidate it, and it needs no
+// reply from the object.
 import { NO_SYNC_TOKEN } from "../http/sync-header.js";
 
 /** How far the clocks of two Workers may differ. Beyond that, reads can be as stale as they are without a token. */

@@ -33,7 +33,7 @@ export interface Snapshot {
   readonly id: string;
   readonly parts: number;
   readonly position: Position;
-  /** What `Replica.measure()` returned for its data. Release 371eb1d ignores this field, and does not write it. */
+  /** What `Replica.measure()` returned for its data. Older records lack it. */
   readonly memory?: number;
   readonly versionstamp: string | null;
 }

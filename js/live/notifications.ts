@@ -1,5 +1,4 @@
-// Reports changed keys where CLIENT TRACKING is unavailable: for users without the permission, and under a leader tab
-// with the slim engine of an earlier release.
+// Reports changed keys where CLIENT TRACKING is unavailable, as for users without the permission.
 // Keyspace notifications cover neither flushes nor imports, so those are found by polling counters in INFO.
 import { literally } from "../cache/below.js";
 import type { TrackingEvents } from "../client/tracking.js";

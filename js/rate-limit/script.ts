@@ -14,8 +14,8 @@
 //   token bucket     time, used tokens, credit         Each millisecond earns `limit` credits, and a token costs
 //                                                      `window` of them, so no fractions are lost to rounding
 //
-// The time of the last write follows the lists. Release 0.3.0 neither adds nor updates it, so the lists' own times count
-// too. If the clock is behind that time, it was set back, and the time that has really passed is unknown:
+// The time of the last write follows the lists. Older keys lack it. If the clock is behind that time, it was set back,
+// and the time that has really passed is unknown:
 //
 //   by less than a rule's window   The list moves back with the clock, as if no time had passed, so no quota is gained
 //   by a window or more            The list is dropped, as it is when the clock jumps forward that far
@@ -28,7 +28,7 @@
 // The source is sent with every call. EVALSHA would take a second call whenever a Durable Object has hibernated.
 import { WRITES_DECLARED_KEYS } from "../client/core/declared-keys.js";
 
-/** The algorithms' names in the script and in keys. A change that earlier releases would misread needs new ones. */
+/** The algorithms' names in the script and in keys. A change that the previous release would misread needs new ones. */
 export const ALGORITHM_CODES = { "sliding-window": "s", "fixed-window": "f", "token-bucket": "b" } as const;
 
 /** Bounds the size of a sliding window. Quota returns late by at most one slice. */
@@ -43,11 +43,6 @@ local now = time[1] * 1000 + floor(time[2] / 1000)
 local cost = tonumber(ARGV[1])
 local stored = redis.call('GET', KEYS[1])
 local states = stored and cmsgpack.unpack(stored) or {}
-
-local function lastWrite(rule, state)
-  if #state == 0 then return 0 end
-  return rule.kind == 'b' and state[1] or state[#state - 1] - rule.window
-end
 
 local function moveBack(rule, state, step)
   if step >= rule.window or #state == 0 then return {} end
@@ -90,13 +85,12 @@ local function count(rule, state)
   end
 end
 
-local rules, writtenAt = {}, 0
+local rules = {}
 for i = 1, (#ARGV - 2) / 3 do
   rules[i] = { kind = ARGV[3 * i], limit = tonumber(ARGV[3 * i + 1]), window = tonumber(ARGV[3 * i + 2]), used = 0 }
   states[i] = states[i] or {}
-  writtenAt = max(writtenAt, lastWrite(rules[i], states[i]))
 end
-local step = max(writtenAt, states[#rules + 1] or 0) - now
+local step = (states[#rules + 1] or 0) - now
 states[#rules + 1] = now
 
 local wait = 0

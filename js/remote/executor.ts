@@ -153,8 +153,7 @@ function trackedSession(pool: Pool, database: number, cache: ReplyCache, trackin
         untrackable.add(pool);
         session.request([["CLIENT", "TRACKING", "OFF"]], false, false).catch(() => {});
       }
-      // A cluster of an earlier release replies OK, but sends no invalidations.
-      tracking.isOn = reply === "OK" && !untrackable.has(pool) && !isCluster(pool.endpoint);
+      tracking.isOn = reply === "OK" && !untrackable.has(pool);
       return true;
     },
     disconnected() {

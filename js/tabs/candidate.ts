@@ -45,7 +45,6 @@ export interface EngineSource {
 }
 
 export class Candidate {
-  readonly loadEngine: () => Promise<Engine>;
   readonly #source: EngineSource;
   readonly #options: LeaderOptions;
   #needsDownload = false;
@@ -61,7 +60,6 @@ export class Candidate {
 
   /** `isKnownSlim` saves loading an engine only to find that it is the slim one. */
   constructor(source: EngineSource, options: LeaderOptions, isKnownSlim: boolean) {
-    this.loadEngine = source.load;
     this.#source = source;
     this.#options = options;
     if (isKnownSlim) this.#outranksSlim = false;
@@ -78,7 +76,7 @@ export class Candidate {
 
   /** Whether this tab should replace a slim leader. */
   async outranksSlim(): Promise<boolean> {
-    return (this.#outranksSlim ??= await this.loadEngine().then(
+    return (this.#outranksSlim ??= await this.#source.load().then(
       ({ module }) => !isSlim(module),
       () => false,
     ));
@@ -113,7 +111,7 @@ export class Candidate {
     let engine: Promise<Engine> | undefined;
     const startEngine = (): Promise<Engine> => {
       if (engine) return engine;
-      const loading = this.loadEngine();
+      const loading = this.#source.load();
       settled = loading.then(
         () => (this.#engineFailures = 0),
         () => this.#engineFailures++,

@@ -89,7 +89,7 @@ export class Clearing implements User, Clears {
           (this.#wipe = { id: newId(), calledAt: Date.now(), only, seed, erasures: 0, resolve, reject }),
       );
       void this.#supervise(this.#wipe!);
-      if (this.#member.place) this.#ask(this.#member.place, this.#wipe!);
+      this.#member.place?.wipe(this.#wipe!.id);
     } else if (only === undefined) this.#wipe.only = undefined;
     return this.#wiped!;
   }
@@ -103,7 +103,7 @@ export class Clearing implements User, Clears {
     const member = this.#member;
     let checks = 0;
     while (this.#wipe === wipe && !wipe.wasLeft) {
-      checks = member.place?.wipe || member.isLeader ? 0 : checks + 1;
+      checks = member.place || member.isLeader ? 0 : checks + 1;
       const limit = member.awaitsEngine || this.#isLeaderStarting ? 0 : MAX_LEADERLESS_CHECKS;
       if (member.isJoined && checks > limit) await this.#erase(wipe);
       await unthrottledSleep(SILENCE);
@@ -139,11 +139,6 @@ export class Clearing implements User, Clears {
     await this.#wiped?.catch(() => {});
   }
 
-  #ask(place: Place, { id }: Wipe): void {
-    if (place.wipe) place.wipe(id);
-    else this.#member.takeOver().catch((error: unknown) => this.failed(error));
-  }
-
   moved(place: Place): void {
     this.#isLeaderStarting = false;
     const { generation } = place;
@@ -159,7 +154,7 @@ export class Clearing implements User, Clears {
       this.#wipe = undefined;
       wipe.resolve();
     } else if (wipe.wasLeft) this.#reject(new InterruptedError("wipe", new Error("the page was left")));
-    else this.#ask(place, wipe);
+    else place.wipe(wipe.id);
   }
 
   #compare(generation: Generation | undefined, most = 0): void {

@@ -1,6 +1,6 @@
 // Wipes a shared database without an engine, so that signing out depends on no download and on no other tab.
 //
-// To tabs of every release, this is a short leader term: it steals the leader's lock, takes over the store, which fences
+// To other tabs, this is a short leader term: it steals the leader's lock, takes over the store, which fences
 // the former leader's writes, and leaves the same record as a leader's wipe. The next leader reports that generation.
 import type { StringValues } from "../client/core/endpoint.js";
 import { erase } from "../database/erase.js";

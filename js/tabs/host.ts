@@ -43,7 +43,7 @@ export class Host {
   }
 
   /** Links a member, in place of any earlier link. */
-  join(member: string, link = member, undecided: readonly string[] = []): void {
+  join(member: string, link: string, undecided: readonly string[]): void {
     const previous = this.#guests.get(member);
     if (previous?.link === link && !previous.isOver) return;
     previous?.end();
@@ -177,7 +177,7 @@ class Guest {
   #run(ask: Ask): void {
     switch (ask?.[0]) {
       case "open":
-        return this.#open(ask[1], ask[2] ?? false);
+        return this.#open(ask[1], ask[2]);
       case "lease":
         // The engine postpones writes while it loads, and would run them behind the gate.
         return this.#host.store.isLoading ? this.revoke() : this.#host.gate.grant(this);

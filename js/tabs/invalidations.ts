@@ -12,9 +12,6 @@ import type { Member, User } from "./member.js";
 import type { Place } from "./place.js";
 import { newId, type Notice, type Preview } from "./protocol.js";
 
-/** The version of the protocol since which tabs announce invalidations and run the records. */
-const FIRST_VERSION = 4;
-
 /** A follower leaves the records to the leader for about a second. A leader in a worker cannot read them. */
 const LEADER_CHECKS = 50;
 const CHECK_INTERVAL_MS = 20;
@@ -26,7 +23,6 @@ export class Invalidations implements User, InvalidationLog {
   readonly #clearing: Clearing;
   readonly #records: InvalidationRecords;
   #isOpen = false;
-  #isLeaderOld = false;
   #running: { place: Place; done: Promise<void> } | undefined;
 
   /** It must become a user of the member after those that tell `clearing` the generation, and before any endpoint. */
@@ -66,11 +62,6 @@ export class Invalidations implements User, InvalidationLog {
   }
 
   heard(notice: Notice): void {
-    if (notice.say === "join" || (notice.say === "lead" && notice.ready)) {
-      const isOld = (notice.version ?? 0) < FIRST_VERSION;
-      if (notice.say === "lead") this.#isLeaderOld = isOld;
-      this.mayHaveMissed ||= isOld;
-    }
     if (notice.say !== "invalidated") return;
     const { invalidation, records, isStored } = notice;
     this.#tellListeners(invalidation);
@@ -86,8 +77,6 @@ export class Invalidations implements User, InvalidationLog {
   }
 
   moved(): void {
-    // Tabs of any release may have joined this leader earlier.
-    this.mayHaveMissed ||= !this.#isOpen;
     this.#open();
     void this.#runRecords();
   }
@@ -96,7 +85,7 @@ export class Invalidations implements User, InvalidationLog {
 
   failed(): void {}
 
-  /** Erases the records that a sign-out in a worker, or in a tab of an earlier release, has left. */
+  /** Erases the records that a sign-out in a worker has left. */
   #open(): void {
     const current = this.#clearing.generation;
     if (this.#isOpen || current === undefined) return;
@@ -131,7 +120,7 @@ export class Invalidations implements User, InvalidationLog {
 
   async #waitForLeader(place: Place): Promise<void> {
     const member = this.#member;
-    if (member.isLeader || this.#isLeaderOld) return;
+    if (member.isLeader) return;
     for (let checks = 0; checks < LEADER_CHECKS && member.place === place && this.#records.all().length > 0; checks++)
       await unthrottledSleep(CHECK_INTERVAL_MS);
   }
@@ -143,7 +132,7 @@ export class Invalidations implements User, InvalidationLog {
       const [database, name, isPattern] = JSON.parse(target) as Target;
       const select = ["SELECT", database];
       const matches = isPattern ? ((await run([select, ["KEYS", name]]))[1] as string[]) : [];
-      // A tab of 0.3.0 needs to see a DEL, even if nothing matches.
+      // `name` keeps the command valid if a pattern matches nothing.
       deletions.push(select, ["DEL", name, ...matches]);
     }
     await run(deletions);

@@ -53,9 +53,8 @@ const LAST_MESSAGES_MS = 1_000;
 /** The way to the leader of one term. */
 export class Link implements Place {
   readonly term: string;
-  readonly id: string;
-  readonly lease: Lease | undefined;
-  readonly wipe: ((generation: string) => void) | undefined;
+  readonly id = newId();
+  readonly lease = new Lease(() => this.#say(["lease"]));
   generation: Generation | undefined;
   /** A wipe is answered by the end of the link. */
   #isWiping = false;
@@ -73,24 +72,14 @@ export class Link implements Place {
   #isWatching = false;
   #watched = 0;
   #isOver = false;
-  isLossy: boolean;
+  isLossy = false;
   #outcomes: Record<string, Outcome> = {};
   #messages = 0;
   readonly #onMessage = new Set<() => void>();
 
-  constructor(owner: LinkOwner, term: string, version: number) {
-    if (version >= 1) {
-      this.lease = new Lease(() => this.#say(["lease"]));
-      this.wipe = (generation) => {
-        this.#isWiping = true;
-        this.lease!.end();
-        this.#say(["wipe", generation]);
-      };
-    }
-    this.isLossy = version < 2;
+  constructor(owner: LinkOwner, term: string) {
     this.#owner = owner;
     this.term = term;
-    this.id = version >= 1 ? newId() : owner.id;
     this.#asked = this.#heard = performance.now();
     this.#channel = openChannel(owner.names.link(term, this.id));
     this.#channel.onmessage = ({ data }: MessageEvent<Answer>) => {
@@ -111,7 +100,7 @@ export class Link implements Place {
         this.isReady = true;
         this.most = answer[1];
         this.generation = answer[2];
-        this.#outcomes = answer[3] ?? {};
+        this.#outcomes = answer[3];
         return this.#owner.linked(this);
       case "bytes":
         return this.#take(answer[1], answer[2]);
@@ -133,7 +122,7 @@ export class Link implements Place {
         return error === undefined ? question?.resolve() : question?.reject(new StorageError(error));
       }
       case "revoke":
-        this.lease?.end();
+        this.lease.end();
         return this.#say(["release"]);
       case "bye":
         return this.#owner.left(this, { taken: answer[1], clean: answer[2] });
@@ -206,7 +195,7 @@ export class Link implements Place {
       return {
         send: (bytes, batch) => {
           const writes = mayWrite(batch!);
-          if (writes) this.lease?.end();
+          if (writes) this.lease.end();
           this.#say(["send", id, this.#owner.count(), bytes, !writes]);
         },
         close: () => {
@@ -232,9 +221,15 @@ export class Link implements Place {
     after(LAST_MESSAGES_MS, () => finish(false));
   }
 
+  wipe(generation: string): void {
+    this.#isWiping = true;
+    this.lease.end();
+    this.#say(["wipe", generation]);
+  }
+
   /** Tells the leader that this page is being left. */
   beginLeaving(): void {
-    this.lease?.end();
+    this.lease.end();
     this.#say(["leaving"]);
   }
 
@@ -247,7 +242,7 @@ export class Link implements Place {
 
   /** Ends it. Replies still arrive for the connections that stay open. */
   drop(leave: boolean): void {
-    this.lease?.end();
+    this.lease.end();
     if (leave) this.#say(["leave"]);
     this.#isOver = true;
     this.#closeIfUnused();

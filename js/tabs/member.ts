@@ -19,7 +19,6 @@ import {
   names,
   newId,
   type Notice,
-  OLDEST_FOLLOWER,
   type Preview,
   PROBE,
   SILENCE,
@@ -49,6 +48,11 @@ export interface User {
 
 type Lead = Extract<Notice, { say: "lead" }>;
 
+/** An erasure names no version, and never becomes ready. */
+const isCompatible = ({ version, ready }: Lead): boolean => (version === undefined ? !ready : version === VERSION);
+
+const INCOMPATIBLE = "another tab runs an incompatible version of Cachelet. Reload all tabs of this site";
+
 /** The loss of a tab that went away itself: by its return nobody may remember its commands. */
 const AWAY: Loss = { taken: Infinity, clean: false, away: true };
 
@@ -57,9 +61,6 @@ const CLEAN: Loss = { ...AWAY, clean: true };
 
 /** How long last words may be on their way, in milliseconds. */
 const GRACE = 15;
-
-/** A leader before version 3 never gives up a stalled download. It is replaced if it is not ready after this long. */
-const OLD_LEADER_TIMEOUT_MS = 10_000;
 
 /** A tab, or a worker, that shares a keyspace. */
 export class Member implements LinkOwner, ReignOwner {
@@ -70,8 +71,6 @@ export class Member implements LinkOwner, ReignOwner {
   place: Place | undefined;
   summaryKeys: readonly string[] = [];
   readonly #isLazy: boolean;
-  /** The term of the last leader that was heard, if it is not ready. */
-  #unreadyTerm: string | undefined;
   readonly #name: string;
   readonly #candidate: Candidate;
   #channel: BroadcastChannel | undefined;
@@ -199,7 +198,7 @@ export class Member implements LinkOwner, ReignOwner {
   /** The page is about to be frozen: leadership is given away, and not taken. A link stays: what comes is heard at the thaw. */
   rest(): void {
     const reign = this.#reign;
-    this.#link?.lease?.end();
+    this.#link?.lease.end();
     this.#preview(undefined);
     this.#withdraw();
     // This tab keeps its own lock, so the next leaders remember which of its writes are stored.
@@ -258,7 +257,7 @@ export class Member implements LinkOwner, ReignOwner {
           ifAwake(() => reign.tenure.enter(() => reign === this.#reign && !reign.isLeaving && this.#announce(reign)));
         return;
       case "join":
-        if (reign && notice.term === reign.term)
+        if (reign && notice.term === reign.term && notice.version === VERSION)
           reign.tenure.enter(
             () => reign === this.#reign && reign.host?.join(notice.member, notice.link, notice.undecided),
           );
@@ -288,22 +287,6 @@ export class Member implements LinkOwner, ReignOwner {
     for (const user of [...this.users]) user.previewed?.(preview);
   }
 
-  async #replaceIfStalled(term: string): Promise<void> {
-    const isStalled = () => this.#unreadyTerm === term && this.#queue?.signal.aborted === false && !this.#reign;
-    await delay(OLD_LEADER_TIMEOUT_MS);
-    if (!isStalled()) return;
-    try {
-      await this.#candidate.loadEngine();
-      await this.locks.asHeir(async () => {
-        // Another tab may just have done the same.
-        await delay(PROBE);
-        if (isStalled()) this.#steal();
-      });
-    } catch (error) {
-      if (isStalled()) this.#fail(error);
-    }
-  }
-
   #compete(reign: Reign, claim: Claim | undefined): void {
     const own = reign.claim;
     const isLater = claim && (claim.at === own.at ? claim.member > own.member : claim.at > own.at);
@@ -313,14 +296,14 @@ export class Member implements LinkOwner, ReignOwner {
   }
 
   #follow(notice: Lead): void {
+    if (!isCompatible(notice)) {
+      this.#preview(undefined);
+      return this.#fail(new StorageError(INCOMPATIBLE));
+    }
     const own = this.#candidate.store;
-    const { term, ready, version = 0, oldestFollower = 0, store = own } = notice;
-    const isNewTerm = term !== this.#unreadyTerm;
-    this.#unreadyTerm = ready ? undefined : term;
+    const { term, ready, store } = notice;
     if (!ready) {
       if (notice.preview && store === own) this.#preview(notice.preview);
-      // Afterwards, that leader's next notice starts another attempt.
-      if (version < 3 && isNewTerm) void this.#replaceIfStalled(term).then(() => this.#unreadyTerm === term && (this.#unreadyTerm = undefined));
       return;
     }
     if (store !== own)
@@ -329,13 +312,9 @@ export class Member implements LinkOwner, ReignOwner {
           `openShared("${this.#name}") cannot use ${own}, because another tab shares that name with ${store}. Give each store its own name`,
         ),
       );
-    if (oldestFollower > VERSION)
-      return this.#fail(
-        new StorageError("another tab runs a newer, incompatible version of Cachelet. Reload this page"),
-      );
     if (notice.isSlim && this.#queue && this.#candidate.mayOutrankSlim) return void this.#challenge(notice);
     if (this.#link) return;
-    this.#link = new Link(this, term, version);
+    this.#link = new Link(this, term);
     this.say({ say: "join", term, member: this.id, link: this.#link.id, undecided: this.#undecided(), version: VERSION });
   }
 
@@ -347,7 +326,7 @@ export class Member implements LinkOwner, ReignOwner {
   async #challenge({ term, claim }: Lead): Promise<void> {
     if (!(await this.#candidate.outranksSlim())) return this.say({ say: "who" });
     // A leader with another set of locks would only hand over to its own queue.
-    if (!claim || !(await this.locks.isForeign(claim.member))) this.say({ say: "yield", term });
+    if (!(await this.locks.isForeign(claim.member))) this.say({ say: "yield", term });
     else if (this.#queue && !this.#queue.signal.aborted && !this.#reign) this.#steal();
   }
 
@@ -361,7 +340,7 @@ export class Member implements LinkOwner, ReignOwner {
       term,
       ready: host !== undefined,
       version: VERSION,
-      oldestFollower: OLDEST_FOLLOWER,
+      oldestFollower: VERSION,
       isSlim,
       claim,
       preview,
@@ -443,13 +422,6 @@ export class Member implements LinkOwner, ReignOwner {
     };
     await this.locks.asHeir(act);
     this.#isSuspecting = false;
-  }
-
-  /** Replaces a leader that cannot do what this tab needs. Rejects if this tab's engine cannot be loaded. */
-  async takeOver(): Promise<void> {
-    const link = this.#link;
-    await this.#candidate.loadEngine();
-    if (link && link === this.#link) this.#steal();
   }
 
   #steal(): void {

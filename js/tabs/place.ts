@@ -33,11 +33,11 @@ export interface Place {
   readonly isLossy: boolean;
   /** No request of this tab with a higher number had an effect on the data that this engine loaded. */
   readonly most: number;
-  /** Missing if replies must not be cached: in the leader itself, and under a leader of version 0. */
+  /** Missing in the leader itself, which caches no replies. */
   readonly lease?: Lease | undefined;
   readonly generation: Generation | undefined;
-  /** Starts a generation with this ID, after which the member has a new place. A leader of version 0 cannot. */
-  readonly wipe?: ((generation: string) => void) | undefined;
+  /** Starts a generation with this ID, after which the member has a new place. */
+  wipe(generation: string): void;
   /** Opens a session. It reports a loss only if the engine ends it. The member reports the loss of the whole place. */
   connect(events: ConnectionEvents, role: Role): PlaceConnection;
   durable(): Promise<void>;

@@ -11,19 +11,16 @@
 // stay shared. Each set then has its own holder of the leader's lock, so the later claim wins. The other holder follows, and keeps
 // its lock so that the tabs in its queue follow too.
 //
-// Tabs of different releases meet after every deploy. A tab ignores messages and fields that it does not know, and sends a new
-// kind of request only to a leader whose version has it.
+// Tabs of different releases meet after every deploy. A tab ignores messages and fields that it does not know. It neither follows
+// nor serves a tab with another version of the protocol.
 import type { Invalidation } from "../client/core/endpoint.js";
 import type { Cleared } from "../database/store/attached.js";
 import type { HeldOutput } from "./held-replies.js";
 import type { InvalidationRecord } from "./invalidation-records.js";
 import type { Summary } from "./summary.js";
 
-/** Raise this when a message is added. Releases up to 05911d7 send no version, which counts as 0. */
+/** Raise this only for a change that the previous release would misread. */
 export const VERSION = 4;
-
-/** The oldest version that can follow a leader of this one. Raise it when a message changes its meaning. */
-export const OLDEST_FOLLOWER = 0;
 
 /** The life of the data between two clearings. A store that an earlier release created has none until it is first cleared. */
 export interface Generation extends Cleared {
@@ -40,7 +37,7 @@ export interface Preview {
   readonly isEmpty: boolean;
   /** Present only if it is valid. */
   readonly summary: Summary | undefined;
-  /** Since version 4: the store has data, and the leader's engine is not in the browser's cache. */
+  /** The store has data, and the leader's engine is not in the browser's cache. */
   readonly needsDownload?: boolean;
 }
 
@@ -62,46 +59,48 @@ export interface Outcome {
 export type Notice =
   /** Who leads? */
   | { say: "who" }
-  /** I do; `ready` once the keyspace is read back. Since version 2, `store` is the description of the leader's store. */
+  /** I do; `ready` once the keyspace is read back. `store` is the description of the leader's store. */
   | {
       say: "lead";
       term: string;
       ready: boolean;
+      /** An erasure names none: see `eraser.ts`. */
       version?: number;
+      /** Equal to `version`. Tabs of lower versions report an error when they see it. */
       oldestFollower?: number;
       isSlim?: boolean;
-      claim?: Claim;
+      claim: Claim;
       store?: string;
-      /** Since version 3, from a leader that has opened the store and is not ready. */
+      /** From a leader that has opened the store and is not ready. */
       preview?: Preview | undefined;
     }
-  /** Since version 3: a tab has replaced the generation `previous` without an engine, so no leader may follow to report it. */
+  /** A tab has replaced the generation `previous` without an engine, so no leader may follow to report it. */
   | { say: "erased"; previous: string; generation: Generation; preview?: Preview | undefined }
-  /** Since version 4: see `invalidations.ts`. There are `records` if the tab has no engine. */
+  /** See `invalidations.ts`. There are `records` if the tab has no engine. */
   | { say: "invalidated"; invalidation: Invalidation; records?: InvalidationRecord[]; isStored?: boolean }
-  /** Since version 1: a tab with the full engine asks a slim leader to step down. */
+  /** A tab with the full engine asks a slim leader to step down. */
   | { say: "yield"; term: string }
   /**
-   * A member asks the leader of a term for a link. Since version 1, each link has an ID, so a member can replace its link.
-   * Since version 2, `undecided` lists its earlier links that have unanswered writes. Since version 4, it names its version.
+   * A member asks the leader of a term for a link. Each link has an ID, so a member can replace its link. `undecided` lists its
+   * earlier links that have unanswered writes.
    */
-  | { say: "join"; term: string; member: string; link?: string; undecided?: string[]; version?: number };
+  | { say: "join"; term: string; member: string; link: string; undecided: string[]; version: number };
 
 /** From a member to the leader. Sessions are numbered by the member, commands too, over all its sessions. */
 export type Ask =
-  | ["open", session: number, waits?: boolean]
-  | ["send", session: number, command: number, bytes: Uint8Array, onlyReads?: boolean]
+  | ["open", session: number, waits: boolean]
+  | ["send", session: number, command: number, bytes: Uint8Array, onlyReads: boolean]
   | ["close", session: number]
   /** A session's bytes were taken by whom they are for. */
   | ["took", session: number, bytes: number]
   | ["durable", id: number]
   | ["ping", id: number]
-  /** Since version 1: the member wants to serve cached replies, or has stopped. A `send` that may write also stops it. */
+  /** The member wants to serve cached replies, or has stopped. A `send` that may write also stops it. */
   | ["lease"]
   | ["release"]
-  /** Since version 1: start a generation with this ID. The leader answers by beginning a new term. */
+  /** Start a generation with this ID. The leader answers by beginning a new term. */
   | ["wipe", generation: string]
-  /** Since version 2: the page is being left, and may still send its last writes. */
+  /** The page is being left, and may still send its last writes. */
   | ["leaving"]
   | ["leave"];
 
@@ -111,11 +110,11 @@ export const UNANSWERED: readonly Ask[0][] = ["close", "took", "lease", "release
 /** From the leader to a member. */
 export type Answer =
   /** The link stands. No command of the member above that number has had an effect on what the leader read back. */
-  | ["welcome", most: number, generation?: Generation | undefined, outcomes?: Record<string, Outcome>]
+  | ["welcome", most: number, generation: Generation | undefined, outcomes: Record<string, Outcome>]
   | ["bytes", session: number, bytes: Uint8Array]
-  /** Since version 2: see `held-replies.ts`. */
+  /** See `held-replies.ts`. */
   | ["held", session: number, output: HeldOutput]
-  /** Since version 2: this leader may acknowledge writes before they are stored. */
+  /** This leader may acknowledge writes before they are stored. */
   | ["lossy"]
   /** The engine has ended a session. */
   | ["ended", session: number]

@@ -1,8 +1,8 @@
 // A copy of a few keys, such as the session's, that a tab can read from the store without an engine.
 //
-// A leader adds the summary to each write, with the position that the store has after that write. Earlier releases and
-// open() write without updating it. Each of their changes adds a log piece or replaces the manifest, which moves the
-// position and so invalidates the summary. It may include a write that is still unacknowledged, but never lacks a stored one.
+// A leader adds the summary to each write, with the position that the store has after that write. open() writes without
+// updating it, but each change adds a log piece or replaces the manifest, which moves the position and so invalidates the
+// summary. It may include a write that is still unacknowledged, but never lacks a stored one.
 import type { StringValues } from "../client/core/endpoint.js";
 import type { Instance } from "../database/instance.js";
 import { MANIFEST_NAME } from "../generated/numbers.js";

@@ -5,9 +5,8 @@
 // A write holds effects of commands that came before it, so the record may say too much and never too little. Where a write is
 // not atomic it comes first.
 //
-// The record also names the generation of the data. Earlier releases take that entry for a member that is gone.
-// They do the same with `links`, which tells exactly which writes are stored: see `held-replies.ts`.
-// The summary of `summary.ts` is stored inside the generation, so that a wipe by an earlier release erases it too.
+// The record also names the generation of the data, and has `links`, which tells exactly which writes are stored: see `held-replies.ts`.
+// The summary of `summary.ts` is stored inside the generation.
 import type { StringValues } from "../client/core/endpoint.js";
 import { StorageError, StorageTakenError } from "../errors/index.js";
 import type { Operation, Store } from "../storage/adapter.js";

@@ -1,16 +1,12 @@
 // @ts-check
-// The time until the first reply, for the current build and for the release 05911d7, in turns. Every round is a fresh
-// process, because V8 keeps compiled code within one.
+// The time until the first reply. Every round is a fresh process, because V8 keeps compiled code within one.
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { brotliDecompressSync, gzipSync } from "node:zlib";
+import { gzipSync } from "node:zlib";
 import { median, table } from "./measure.mjs";
 
 const ROUNDS = 31;
-const RELEASE = "05911d7";
 
 /** @typedef {{ entry: string, wasm: string }} Build The paths of a module that exports `openSync`, and of its engine. */
 
@@ -42,39 +38,6 @@ process.exit(0);
 `;
 
 /**
- * Turns the stored browser bundle into the release's entry point for Node. That read its seed from /dev/urandom, as the
- * current one does. Loading `crypto` instead would add milliseconds to the release's time.
- */
-const NODE_ENTRY = `
-import * as fs from "node:fs";
-quicker = () => {
-  try {
-    const file = fs.openSync("/dev/urandom", "r");
-    const seed = new Uint32Array(2);
-    fs.readSync(file, seed);
-    fs.closeSync(file);
-    return seed;
-  } catch {
-    return undefined;
-  }
-};
-export const openSync = (options) => openWith(options.module, options);
-`;
-
-/**
- * @param {string} directory
- * @returns {Build}
- */
-function unpackRelease(directory) {
-  const stored = (/** @type {string} */ extension) =>
-    brotliDecompressSync(readFileSync(new URL(`../released/builds/${RELEASE}.${extension}.br`, import.meta.url)));
-  const build = { entry: join(directory, "release.mjs"), wasm: join(directory, "release.wasm") };
-  writeFileSync(build.entry, stored("tabs.js") + NODE_ENTRY);
-  writeFileSync(build.wasm, stored("wasm"));
-  return build;
-}
-
-/**
  * @param {Build} build
  * @returns {number[]} the duration of each of {@link PHASES}
  */
@@ -98,29 +61,7 @@ function summarize(build, rounds) {
 }
 
 export async function run() {
-  const directory = mkdtempSync(join(tmpdir(), "cachelet-start-"));
-  try {
-    const builds = [CURRENT, unpackRelease(directory)];
-    const rounds = Array.from({ length: ROUNDS }, () => builds.map(probe));
-    const [current, released] = builds.map((build, index) =>
-      summarize(
-        build,
-        rounds.map((round) => round[index]),
-      ),
-    );
-    // A machine's speed drifts within a run, and the two processes of a round are affected alike.
-    const paired = PHASES.map((_, phase) => median(rounds.map(([ours, theirs]) => ours[phase] / theirs[phase])));
-    table([
-      ["", "current", RELEASE, "ratio"],
-      ...Object.entries(current).map(([name, value], row) => [
-        name,
-        value.toFixed(2),
-        released[name].toFixed(2),
-        (paired[row] ?? value / released[name]).toFixed(2),
-      ]),
-    ]);
-    return current;
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const figures = summarize(CURRENT, Array.from({ length: ROUNDS }, () => probe(CURRENT)));
+  table([["", "Cachelet"], ...Object.entries(figures).map(([name, value]) => [name, value.toFixed(2)])]);
+  return figures;
 }

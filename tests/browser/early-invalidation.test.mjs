@@ -88,7 +88,7 @@ test("deleteByTag() resolves without the engine, and reloads the values of other
   assert.deepEqual(await stored(other), [2, "kept"]);
 });
 
-for (const path of ["/lazy", "/0.3.0"]) {
+for (const path of ["/lazy", "/0.4.0"]) {
   test(`deleteByTag() in a tab without its JavaScript reaches a leader at ${path}`, async (t) => {
     const site = await visited(t, "healthy");
     const leader = await site.open(() => start().then(() => db.ping()), path);
@@ -114,11 +114,11 @@ test("delete() resolves and lasts in a tab whose leader has closed, and whose ow
   assert.deepEqual(await stored(tab), [undefined, "kept"]);
 });
 
-test("a follower runs the records of an earlier visit under a leader of 0.3.0", async (t) => {
+test("the records of an earlier visit take effect under a leader of 0.4.0", async (t) => {
   const site = await visited(t, "unavailable");
   const first = await site.open(() => start().then(() => session.cache.clear()), "/lazy");
   await first.close();
-  await site.open(() => start(), "/0.3.0");
+  await site.open(() => start(), "/0.4.0");
   assert.deepEqual(await stored(await site.open(() => start(), "/lazy")), [undefined, undefined]);
 });
 
@@ -152,25 +152,24 @@ test("without room in localStorage, an invalidation resolves once the engine has
   assert.deepEqual([isEarly, await stored(tab)], [false, [undefined, "kept"]]);
 });
 
-for (const where of ["the same tab", "a later visit", "0.3.0"]) {
+for (const where of ["the same tab", "a later visit", "0.4.0"]) {
   test(`signing out in ${where} erases the records`, async (t) => {
     const site = await visited(t, "unavailable");
     const tab = await site.open(() => start().then(() => session.cache.delete("ada_secret")), "/lazy");
     assert.match(String(await tab.evaluate(records)), /ada_secret/);
-    if (where !== "the same tab") await site.visit(tab, () => start(), where === "0.3.0" ? "/0.3.0" : "/lazy");
+    if (where !== "the same tab") await site.visit(tab, () => start(), where === "0.4.0" ? "/0.4.0" : "/lazy");
     const late = await tab.evaluate(async ({ cache, signOut } = session) => {
       await signOut();
       return cache.delete("ada_late").catch(({ name }) => name);
     });
-    if (where === "0.3.0") await site.visit(tab, () => join(), "/lazy");
     assert.deepEqual([late, await tab.evaluate(records)], ["ClosedError", []]);
     assert.doesNotMatch(await tab.evaluate(readStored), /ada_/);
   });
 }
 
-test("versions and 0.3.0 each get their own shape, and share invalidations", async (t) => {
+test("versions and 0.4.0 each get their own shape, and share invalidations", async (t) => {
   const site = await visited(t, "healthy");
-  const old = await site.open(() => start(), "/0.3.0");
+  const old = await site.open(() => start(), "/0.4.0");
   const tabs = [old];
   for (const version of [1, 2]) {
     tabs.push(await site.open(() => join(), "/lazy"));

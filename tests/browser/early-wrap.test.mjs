@@ -172,7 +172,7 @@ for (const [name, [operation, expected]] of Object.entries(OPERATIONS)) {
   }
 }
 
-test("a deletion by a leader of 0.2.0 discards an early result", async (t) => {
+test("a deletion by a leader of 0.4.0 discards an early result", async (t) => {
   const site = await startSite(t);
   const tab = await site.open(openHeld, "/lazy");
   await wrap(tab);
@@ -180,7 +180,8 @@ test("a deletion by a leader of 0.2.0 discards an early result", async (t) => {
     const { fetch } = window;
     const released = new Promise((resolve) => (window.release = resolve));
     window.fetch = (...args) => released.then(() => fetch(...args));
-    window.done = window.join(await import("/app/0.2.0.js")).then(() => db.del("cache:t:tag"));
+    const joined = window.join(await import("/app/0.4.0.js"));
+    window.done = joined.then(() => lib.createCache(db).deleteByTag("tag"));
   });
   await old.evaluate(() => (window.release(), window.done));
   assert.equal(await old.evaluate(() => db.isLeader), true);

@@ -126,14 +126,14 @@ for (const fault of ["missing", "stalled"]) {
   });
 }
 
-test("signing out without an engine fences a leader of 0.2.0", async (t) => {
+test("signing out without an engine fences a leader of 0.4.0", async (t) => {
   const { site, leader } = await signedInBefore(t, "missing");
   await leader.evaluate(() => db.close());
   const old = await site.open(async () => {
     // This leader never learns that its lock was stolen, so only the store can stop it.
     const request = navigator.locks.request.bind(navigator.locks);
     navigator.locks.request = (...args) => request(...args).catch(() => new Promise(() => {}));
-    await join(await import("/app/0.2.0.js"));
+    await join(await import("/app/0.4.0.js"));
   });
   const tab = await site.open(() => start());
   await old.evaluate(async () => {
@@ -149,14 +149,14 @@ test("signing out without an engine fences a leader of 0.2.0", async (t) => {
   assert.deepEqual(await old.evaluate(() => db.mget("cart", "session:current")), [null, null]);
 });
 
-test("signing out does not wait for a leader of 0.2.0 that is still downloading", async (t) => {
+test("signing out does not wait for a leader of 0.4.0 that is still downloading", async (t) => {
   const { site, leader } = await signedInBefore(t, "missing");
-  await leader.evaluate(async () => (await db.close(), join(await import("/app/0.2.0.js"))));
+  await leader.evaluate(async () => (await db.close(), join(await import("/app/0.4.0.js"))));
   const old = await site.open(async () => {
     const { fetch } = window;
     const allowed = new Promise((resolve) => (window.allowFetch = resolve));
     window.fetch = (...args) => allowed.then(() => fetch(...args));
-    await join(await import("/app/0.2.0.js"));
+    await join(await import("/app/0.4.0.js"));
   });
   const tab = await site.open(() => start());
   await leader.evaluate(() => db.close());
@@ -267,19 +267,6 @@ for (const fault of ["fails", "never responds"]) {
       return db.incr("n");
     }, fault === "fails");
     assert.equal(count, 2);
-  });
-
-  test(`a tab replaces a leader of 0.2.0 whose download ${fault}`, async (t) => {
-    const site = await startSite(t);
-    const old = await site.open(async () => {
-      await new Promise((requested) => {
-        window.fetch = () => new Promise((_, reject) => requested((window.failDownload = reject)));
-        void outcome(join());
-      });
-    }, "/0.2.0");
-    const tab = await site.open(() => void ((window.speed = 5), (window.joined = join())));
-    if (fault === "fails") await old.evaluate(() => window.failDownload(new TypeError("Failed to fetch")));
-    assert.equal(await tab.evaluate(() => window.joined.then(() => db.incr("n"))), 1);
   });
 
   test(`a sign-out is retried without an engine after the store ${fault}`, async (t) => {

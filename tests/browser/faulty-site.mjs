@@ -59,12 +59,9 @@ const released = (file) =>
 const wasm = readFileSync(join(folder, "node_modules/cachelet/dist/wasm/slim.wasm"));
 const files = new Map([
   ...[...outputFiles, ...lazyBundle.outputFiles].map(({ path, contents }) => [path.slice(folder.length), contents]),
-  ["/app/0.2.0.js", released("d66b8d7.tabs.js")],
-  ["/app/0.2.0-session.js", released("d66b8d7.session.js")],
-  ["/app/0.3.0.js", released("ac7ca0e9.tabs.js")],
-  ["/app/0.3.0-session.js", released("ac7ca0e9.session.js")],
-  ["/wasm/ac7ca0e9.wasm", released("ac7ca0e9.wasm")],
-  ["/wasm/d66b8d7.wasm", released("d66b8d7.wasm")],
+  ["/app/0.4.0.js", released("7b237e98.tabs.js")],
+  ["/app/0.4.0-session.js", released("7b237e98.session.js")],
+  ["/wasm/7b237e98.wasm", released("7b237e98.wasm")],
 ]);
 const isLazy = (url) => url !== "/app/stdin.js" && metafile.outputs[url.slice(1)]?.entryPoint;
 

@@ -1,4 +1,4 @@
-// openSharedLazy() and its sessions in a browser, before the engine has arrived and beside tabs of 0.2.0.
+// openSharedLazy() and its sessions in a browser, before the engine has arrived and beside tabs of 0.4.0.
 // needs: chromium
 /* global db, join, lib, outcome, session, sessions, start */
 import assert from "node:assert/strict";
@@ -11,8 +11,8 @@ const test = sampledTest(
   /first visit/,
   /follower without/,
   /expired session/,
-  /0.2.0 has extended/,
-  /0.2.0 leader can/,
+  /0.4.0 has extended/,
+  /0.4.0 leader can/,
   /signOut.* (another tab|one tick)/,
   /activity.*silent.*arrives/,
 );
@@ -69,7 +69,7 @@ test("on a first visit, signIn() needs no download, and commands wait in order",
   await until("both downloads have started", () => site.unanswered.length >= 2);
   site.recover();
   assert.deepEqual(await tab.evaluate(() => window.replies), [null, 1, 2, "2"]);
-  const old = await site.open(() => start(), "/0.2.0");
+  const old = await site.open(() => start(), "/0.4.0");
   for (const each of [tab, old]) assert.equal(await each.evaluate(() => session.id), id);
 });
 
@@ -117,7 +117,7 @@ for (const engine of ["missing", "silent"]) {
   });
 }
 
-for (const leader of ["/lazy", "/0.3.0"]) {
+for (const leader of ["/lazy", "/0.4.0"]) {
   test(`a follower without its JavaScript reads, starts and ends sessions under a leader at ${leader}`, async (t) => {
     const site = await visited(t, "healthy");
     const first = await site.open(() => start().then(() => db.ping()), leader);
@@ -178,7 +178,7 @@ test("deleting the store ends a session that has no engine", async (t) => {
 });
 
 const EXTENSIONS = {
-  "0.2.0 has extended": ["/0.2.0", () => ((window.clockOffset = 1_200_000), start().then(() => session.extend()))],
+  "0.4.0 has extended": ["/0.4.0", () => ((window.clockOffset = 1_200_000), start().then(() => session.extend()))],
   "open() has extended and compacted": [
     "/",
     async () => {
@@ -205,15 +205,15 @@ for (const [change, [path, extend]] of Object.entries(EXTENSIONS)) {
   });
 }
 
-test("expiry erases nothing if 0.2.0 has extended the session since the tab read the store", async (t) => {
+test("expiry erases nothing if 0.4.0 has extended the session since the tab read the store", async (t) => {
   const site = await visited(t, "silent");
   const tab = await site.open(() => start(), "/lazy");
-  // Under another name, 0.2.0 takes the store without a word to this tab.
+  // Under another name, 0.4.0 takes the store without a word to this tab.
   const old = await site.open(async () => {
     const store = lib.indexedDB("app");
     const storage = { description: store.description, open: () => store.open({ takeOver: true }) };
     await (await lib.openShared("other", { storage })).incrby("session:active-at", 1_200_000);
-  }, "/0.2.0");
+  }, "/0.4.0");
   await old.close();
   await tab.evaluate(async () => {
     window.clockOffset = 2_400_000;
@@ -228,7 +228,7 @@ test("expiry erases nothing if 0.2.0 has extended the session since the tab read
 });
 
 for (const role of ["leader", "follower"]) {
-  test(`a 0.2.0 ${role} can switch users and sign out`, async (t) => {
+  test(`a 0.4.0 ${role} can switch users and sign out`, async (t) => {
     const site = await visited(t, role === "leader" ? "silent" : "healthy");
     const tab = await site.open(() => start(), "/lazy");
     if (role === "follower") await tab.evaluate(() => db.ping());
@@ -236,7 +236,7 @@ for (const role of ["leader", "follower"]) {
       // A tab that knows its engine to be the full one would replace a slim leader.
       WebAssembly.Module.exports = () => [];
       return start();
-    }, "/0.2.0");
+    }, "/0.4.0");
     assert.deepEqual(await old.evaluate(() => [db.isLeader, session.user]), [role === "leader", "ada"]);
     await old.evaluate(async () => void (await sessions.signIn("bob", { data: "bob-token" })));
     assert.doesNotMatch(await old.evaluate(readStored), /ada_/);
@@ -248,9 +248,9 @@ for (const role of ["leader", "follower"]) {
 }
 
 for (const next of ["bob", undefined]) {
-  test(`a later visit never shows the user whom 0.2.0 has ${next ? "replaced" : "signed out"}`, async (t) => {
+  test(`a later visit never shows the user whom 0.4.0 has ${next ? "replaced" : "signed out"}`, async (t) => {
     const site = await visited(t, "healthy");
-    const old = await site.open(() => start(), "/0.2.0");
+    const old = await site.open(() => start(), "/0.4.0");
     await old.evaluate(async (name) => void (await (name ? sessions.signIn(name) : session.signOut())), next);
     await old.close();
     const tab = await site.open(undefined, "/lazy");
@@ -258,10 +258,10 @@ for (const next of ["bob", undefined]) {
   });
 }
 
-test("a session that began without an engine continues under a leader of 0.2.0", async (t) => {
+test("a session that began without an engine continues under a leader of 0.4.0", async (t) => {
   const site = await visited(t);
   const tab = await site.open(() => start().then(async () => void (await sessions.signIn("bob"))), "/lazy");
-  const old = await site.open(() => start(), "/0.2.0");
+  const old = await site.open(() => start(), "/0.4.0");
   await becomes(old, user, "bob");
   assert.equal(await tab.evaluate(() => session.db.get("cart")), null);
 });

@@ -206,19 +206,11 @@ describe("waiters of withLock()", { concurrency: true, timeout: 90_000 }, () => 
     assert.equal(await withLock(client, "a", () => workers.isBusy).finally(workers.stop), false);
   });
 
-  for (const [start, commit] of [
-    [slim, "ac7ca0e9"],
-    [withPrefixAcl, "ac7ca0e9"],
-    [slim, "7b237e98"],
-  ]) {
-    test(`${start.name}: locks of ${commit} and current ones exclude each other`, async (t) => {
-      const released = await importBuild(commit, "lock");
+  for (const start of [slim, withPrefixAcl]) {
+    test(`${start.name}: locks of 0.4.0 and current ones exclude each other`, async (t) => {
+      const released = await importBuild("7b237e98", "lock");
       const clients = await Promise.all(range(6).map(await start(t)));
-      const mixed = async (client, ...args) => {
-        await (clients.indexOf(client) % 2 ? released.withLock : withLock)(client, ...args);
-        // Nobody reserves the lock for a caller of ac7ca0e9.
-        await sleep(400);
-      };
+      const mixed = (client, ...args) => (clients.indexOf(client) % 2 ? released.withLock : withLock)(client, ...args);
       const workers = loops(clients, 60, mixed);
       await until(() => workers.served.size === 6 && workers.jobs >= 30).finally(workers.stop);
       assert.equal(await clients[0].dbsize(), 0);

@@ -144,12 +144,14 @@ const checks = {
   },
   async versions(db, same, other, stub) {
     const ping = [["PING"]];
-    same(await stub.execute(ping, 0, true), new TextEncoder().encode("+PONG\\r\\n"));
+    same(await stub.execute(ping), new TextEncoder().encode("+PONG\\r\\n"));
     same(await stub.execute(ping, 0, true, 2), "+PONG\\r\\n");
-    const refusal = (call) => call.then(() => "", (error) => /RPC version 3.*Deploy the newer/.test(error.message));
-    same(await refusal(stub.execute([["SET", "too-new", "1"]], 0, true, 3)), true);
-    same(await refusal(stub.attach(() => {}, () => {}, 3)), true);
-    same(await db.get("too-new"), null);
+    const refusal = (call) => call.then(() => "", (error) => /RPC version .*only version 2. Deploy the same/.test(error.message));
+    for (const version of [undefined, 1, 3]) {
+      same(await refusal(stub.execute([["SET", "refused", "1"]], 0, true, version)), true);
+      same(await refusal(stub.attach(() => {}, () => {}, version)), true);
+    }
+    same(await db.get("refused"), null);
     for (const value of ["", "OK", "a\\r\\n$1\\r\\nb", "é", "\\uFFFD", "\\uFEFFa", "x".repeat(5000)]) {
       await db.set("form", value);
       same([await db.get("form"), await db.binary().get("form")], [value, new TextEncoder().encode(value)]);

@@ -24,7 +24,8 @@ function withFaults(target, setup, object) {
       await object.ctx.storage.sync();
       object.ctx.abort("restarted by the test");
     }
-    if (fault?.reshard) await object.cacheletCluster({ name: setup.name, shards: 1 }, "reshard", fault.reshard);
+    if (fault?.reshard)
+      await object.cacheletCluster({ name: setup.name, shards: 1, version: 1 }, "reshard", fault.reshard);
     if (fault?.commands) await object.execute(fault.commands);
     return method === "createMultipartUpload" ? withFaults(result, setup, object) : result;
   }

@@ -23,7 +23,7 @@ const callAll = (db, commands) =>
   Promise.all(commands.map((args) => db.call(...args).then(brief, (error) => error.name)));
 
 async function sizeOf(body) {
-  if (body instanceof Uint8Array) return body.length;
+  if (!(body instanceof ReadableStream)) return body.length;
   let size = 0;
   for await (const chunk of body) size += chunk.length;
   return size;
@@ -40,17 +40,17 @@ const callers = {
       .reduce((chain, args) => chain.call(...args), db.pipeline())
       .exec()
       .then(brief),
-  sizes: ({ stub }, batches) => Promise.all(batches.map((commands) => stub.execute(commands, 0, true).then(sizeOf))),
+  sizes: ({ stub }, batches) => Promise.all(batches.map((commands) => stub.execute(commands, 0, true, 2).then(sizeOf))),
   whole: ({ stub }, commands) => stub.execute(commands).then(sizeOf, String),
   value: ({ stub }, args) => stub.call(...args).then(brief, String),
   async cancel({ stub }, commands) {
-    const body = await stub.execute(commands, 0, true);
+    const body = await stub.execute(commands, 0, true, 2);
     const whileUnread = { n: await stub.read("n"), liveBytes: await stub.liveBytes() };
     await body.cancel();
     return whileUnread;
   },
   async disconnect({ stub, env }, commands) {
-    const body = await stub.execute(commands, 0, true);
+    const body = await stub.execute(commands, 0, true, 2);
     await env.REPLICA.getByName("other").execute([
       ["PUBLISH", "forwards", "the batch"],
       ["CLIENT", "KILL", "TYPE", "normal", "USER", "replica"],
@@ -58,7 +58,7 @@ const callers = {
     return sizeOf(body).catch(() => "failed");
   },
   async slow({ stub }, commands) {
-    const body = await stub.execute(commands, 0, true);
+    const body = await stub.execute(commands, 0, true, 2);
     await scheduler.wait(14_000);
     return sizeOf(body);
   },

@@ -1,6 +1,5 @@
-// Runs in workerd: the scenarios of object-history.test.mjs. The test supplies `same`, `until` and `idle`, and `old`,
-// which is release 0.3.0.
-/* global same, until, idle, old, production, scheduler, CacheletObject, cluster */
+// Runs in workerd: the scenarios of object-history.test.mjs. The test supplies `same`, `until` and `idle`.
+/* global same, until, idle, production, scheduler, CacheletObject, cluster */
 import { cacheletClient } from "cachelet/durable-object";
 
 const HOUR_MS = 3_600_000;
@@ -48,20 +47,10 @@ function takeRows(stub) {
   return { written: total("rowsWritten"), read: total("rowsRead") };
 }
 
-/** The objects that run release 0.3.0, by ID. */
-const rolledBack = new Set();
-
-class Old extends old.CacheletObject {
-  restart() {
-    this.ctx.abort("restart");
-  }
-}
-
 export class Plain extends CacheletObject {
   token = null;
 
   constructor(ctx, env) {
-    if (rolledBack.has(String(ctx.id))) return new Old(ctx, env);
     super(metered(ctx), env);
   }
 
@@ -399,18 +388,6 @@ export const scenarios = {
     await stub.settle();
     same(await stub.sql("SELECT sum(misses) AS misses FROM cachelet_history"), [{ misses: misses + 1 }]);
     same(startsOf(stub), 1);
-  },
-
-  async earlierRelease(env) {
-    const stub = object(env.CACHE, "release");
-    await stub().execute([["SET", "key", "new"], ...gets(2, "key")]);
-    await scrape(stub());
-    rolledBack.add(String(stub().id));
-    await restart(stub());
-    same([await stub().call("SET", "key", "old", "GET"), await stub().call("INFO", "history")], ["new", ""]);
-    rolledBack.clear();
-    await restart(stub());
-    same([await stub().call("GET", "key"), await scrape(stub())], ["old", [3, 0, 0]]);
   },
 
   async storedExample(env, statements) {

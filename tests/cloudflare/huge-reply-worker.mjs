@@ -63,10 +63,10 @@ async function converse(commands, connect) {
 
 const callers = {
   peak: async (stub) => JSON.stringify(await stub.peak()),
-  rpc: (stub, commands) => stub.execute(commands, 0, true),
+  rpc: (stub, commands) => stub.execute(commands, 0, true, 2),
   whole: (stub, commands) => stub.execute(commands).catch(String),
   value: (stub, [args]) => stub.call(...args).then(JSON.stringify, String),
-  cancel: async (stub, commands) => (await stub.execute(commands, 0, true)).cancel(),
+  cancel: async (stub, commands) => (await stub.execute(commands, 0, true, 2)).cancel(),
   /** Returns the number of keys that KEYS and SCAN find, and the shard's peak. */
   async keys(_stub, [count, length], env) {
     const db = cluster(env.SHARDS, { shards: 1, name: "keys" });
@@ -77,7 +77,7 @@ const callers = {
     const found = [(await db.keys("*")).length, (await db.call("SCAN", 0, "COUNT", 1e6))[1].length];
     return JSON.stringify({ found, ...(await shard.peak()) });
   },
-  session: (stub, commands) => converse(commands, (onData) => stub.attach(onData, () => {})),
+  session: (stub, commands) => converse(commands, (onData) => stub.attach(onData, () => {}, 2)),
   socket: (stub, commands) =>
     converse(commands, async (onData) => {
       const { webSocket } = await stub.fetch("http://cache/", { headers: { upgrade: "websocket" } });

@@ -99,7 +99,7 @@ const scenarios = {
   async sessionState(env) {
     const reads = range(20).map(() => ["GET", "big"]);
     const commands = [["SET", "big", valueOf(0)], ...reads, ["MULTI"], ["INCR", "n"], ["DBSIZE"], ["EXEC"]];
-    return (await new Response(await stubOf(env).execute(commands, 3, true)).text()).slice(-12);
+    return (await new Response(await stubOf(env).execute(commands, 3, true, 2)).text()).slice(-12);
   },
 
   async restart(env) {
@@ -115,7 +115,7 @@ const scenarios = {
 
   async abandon(env, how) {
     const commands = [...gets(100), ["INCR", how]];
-    const stream = how === "rest" ? (await post(env, commands)).body : await stubOf(env).execute(commands, 0, true);
+    const stream = how === "rest" ? (await post(env, commands)).body : await stubOf(env).execute(commands, 0, true, 2);
     if (how !== "stall") await stream.cancel();
     const count = await until(() => clientOf(env).get(how));
     return how === "stall" ? [count, await lengthOf(stream).catch(() => "failed")] : [count];

@@ -19,7 +19,7 @@ const test = sampledTest(
   /resharding/,
 );
 
-const RELEASE = "d66b8d7";
+const RELEASE = "7b237e98";
 const MB = 1 << 20;
 const directory = mkdtempSync(join(tmpdir(), "cachelet-large-replies-"));
 const released = (type) => brotliDecompressSync(readFileSync(`tests/released/builds/${RELEASE}.${type}.br`));

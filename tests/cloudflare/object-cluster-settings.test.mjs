@@ -117,7 +117,7 @@ const scenarios = {
     await cache.call("ACL", "SETUSER", "eve", "on", ">first", "~*", "+get");
     const run = { commands: [["GET", "key"]], epoch: 0, resp2: false };
     const replica = env.OPEN.getByName("replicas:0@apac");
-    await until(async () => !(await replica.cacheletCluster(options, "read", 0, run, "apac", 60_000)).isPassedOn);
+    await until(async () => !(await replica.cacheletCluster({ ...options, version: 1 }, "read", 0, run, "apac", 60_000)).isPassedOn);
 
     const nearby = () => cluster(env.OPEN, { ...options, readFrom: "apac", maxStale: "1m" });
     const eve = nearby();

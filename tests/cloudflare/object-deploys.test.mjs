@@ -1,5 +1,5 @@
-// Deploys: during a rollout, clients and objects of two releases call each other. The earlier releases are the
-// complete builds in tests/released/builds.
+// Deploys: during a rollout, clients and objects of two releases call each other. The previous release is the
+// complete build in tests/released/builds.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,13 +11,14 @@ const released = (file) => brotliDecompressSync(readFileSync(`tests/released/bui
 const directory = mkdtempSync(join(tmpdir(), "cachelet-release-"));
 after(() => rmSync(directory, { recursive: true, force: true }));
 
-const sourceFor = (commit) => `
+const RELEASE = "7b237e98";
+const oldModule = join(directory, "old.mjs");
+writeFileSync(oldModule, released(`${RELEASE}.js`));
+
+const source = `
 import { DurableObject } from "cloudflare:workers";
 import { cacheletClient, withSyncToken } from "cachelet/durable-object";
-import * as old from ${JSON.stringify(join(directory, `${commit}.mjs`))};
-
-/** Whether the earlier release can import a large key in parts. */
-const importsParts = ${commit !== "05911d7"};
+import * as old from ${JSON.stringify(oldModule)};
 
 const clients = { old, new: { cluster, cacheletClient } };
 
@@ -30,6 +31,19 @@ const restartable = (Base) => class extends Base {
 const classes = {
   old: restartable(old.CacheletObject),
   new: restartable(CacheletObject),
+  buggy: restartable(class extends CacheletObject {
+    cacheletCluster(caller, call, ...args) {
+      if (call === "report" || call === "witness") throw new TypeError("helper is not a function");
+      return super.cacheletCluster(caller, call, ...args);
+    }
+  }),
+  // Exports slots as the releases without a cluster version did.
+  unversioned: restartable(class extends CacheletObject {
+    async cacheletCluster(caller, call, ...args) {
+      const result = await super.cacheletCluster(caller, call, ...args);
+      return call === "pull" && result ? { ...result, isHeld: undefined } : result;
+    }
+  }),
   // Accesses the storage without opening a database.
   sql: restartable(class extends DurableObject {
     exec(query) {
@@ -154,24 +168,17 @@ const scenarios = {
       await verify(caches[at]);
       // One tag is on shard 0, and the other on shard 2.
       for (const tag of [["b", "h"], ["f", "l"]][at]) await exercise(caches[at], tag);
-      // If the replica of shard 2 cannot import the list, it forwards reads. The others eventually answer by themselves.
+      // The replicas eventually answer by themselves.
       await until(async () => {
         const reader = cluster(env.CACHE, { name, shards: 2, readFrom: "apac" });
         same(await reader.mget(...keys), keys);
         const { requests } = reader.cost();
         await verifyList(reader);
-        return requests === (importsParts ? 4 : 5);
+        return requests === 4;
       });
     }
 
     await caches[1].reshard(1);
-    if (!importsParts) {
-      // The list cannot move back until shard 0 has been upgraded.
-      const problem = await until(async () => (await caches[1].status()).moves.find(({ problem }) => problem)?.problem);
-      if (map === "new") same(/until it runs the current release/.test(problem), true);
-      await verifyList(caches[0]);
-      await deploy(env, name + ":0", "new");
-    }
     const { shards: left, failure } = await idle(caches[1]);
     same([left.length, failure], [1, undefined]);
     await deploy(env, name + ":0", "new");
@@ -203,32 +210,21 @@ const scenarios = {
     }
   },
 
-  async rollback(env) {
-    await cacheletClient(env.CACHE, "rollback").set("a", 1, "EX", 100_000);
-    await cluster(env.CACHE, { name: "rollback", shards: 1 }).set("a", 1);
-    for (const name of ["rollback", "rollback:0"]) {
-      const rows = await (await deploy(env, name, "sql")).dump();
-      same(rows.includes("manifest"), true);
-      await deploy(env, name, "old");
-      await rejects(env.CACHE.getByName(name).call("SET", "a", 2), /format/);
-      same(await (await deploy(env, name, "sql")).dump(), rows);
-      same(await (await deploy(env, name, "new")).call("GET", "a"), "1");
-    }
-  },
-
-  async newerCaller(env) {
-    const caller = { name: "caller", shards: 7, version: 2 };
+  async otherCaller(env, version) {
+    const name = "caller-" + version;
+    const caller = { name, shards: 7, ...(version !== "none" && { version }) };
+    const REFUSED = new RegExp("cluster version " + version + ", but this object supports only version 1. Deploy the same");
     const run = { commands: [["SET", "a", 2]], epoch: 0, resp2: false };
-    const stub = (which) => env.CACHE.getByName("caller:" + which);
+    const stub = (which) => env.CACHE.getByName(name + ":" + which);
     const refuseAll = async () => {
-      await rejects(stub("map").cacheletCluster(caller, "reshard", 3), TOO_NEW);
-      await rejects(stub(0).cacheletCluster(caller, "run", 0, run), TOO_NEW);
-      await rejects(stub(0).cacheletCluster(caller, "learn", 0, { epoch: 9, shards: 1, runs: [[1, 16384]], moves: [] }), TOO_NEW);
-      await rejects(stub("0@apac").cacheletCluster(caller, "read", 0, run, "apac", 1000), TOO_NEW);
-      await rejects(stub(0).cacheletAttach(caller, 0, 0, [], () => {}, () => {}), TOO_NEW);
+      await rejects(stub("map").cacheletCluster(caller, "reshard", 3), REFUSED);
+      await rejects(stub(0).cacheletCluster(caller, "run", 0, run), REFUSED);
+      await rejects(stub(0).cacheletCluster(caller, "learn", 0, { epoch: 9, shards: 1, runs: [[1, 16384]], moves: [] }), REFUSED);
+      await rejects(stub("0@apac").cacheletCluster(caller, "read", 0, run, "apac", 1000), REFUSED);
+      await rejects(stub(0).cacheletAttach(caller, 0, 0, [], () => {}, () => {}), REFUSED);
     };
     await refuseAll();
-    const cache = cluster(env.CACHE, { name: "caller", shards: 1 });
+    const cache = cluster(env.CACHE, { name, shards: 1 });
     await cache.set("a", 1);
     await refuseAll();
     await rejects(stub(0).cacheletCluster({ ...caller, version: 1 }, "later"), /unknown cluster call "later". Deploy the newer/);
@@ -240,19 +236,38 @@ const scenarios = {
     const cache = () => cluster(env.CACHE, { name: "state", shards: 1 });
     await cache().set("a", 1);
     for (const [name, use] of [["state:0", () => cache().set("a", 2)], ["state:map", () => cache().reshard(2)]]) {
-      const setVersion = async (version) => {
-        const stub = await deploy(env, name, "sql");
-        await stub.exec("UPDATE cachelet_cluster SET state = json_set(state, '$.version', " + version + ")");
-        return stub.dump();
-      };
-      const rows = await setVersion(2);
+      const stub = await deploy(env, name, "sql");
+      await stub.exec("UPDATE cachelet_cluster SET state = json_set(state, '$.version', 2)");
+      const rows = await stub.dump();
       await deploy(env, name, "new");
       await rejects(use(), TOO_NEW);
       same(await (await deploy(env, name, "sql")).dump(), rows);
-      await setVersion(1);
+      // State without a number has version 1.
+      await (await deploy(env, name, "sql")).exec("UPDATE cachelet_cluster SET state = json_remove(state, '$.version', '$.cluster.version')");
       await deploy(env, name, "new");
     }
     same([await cache().get("a"), (await cache().status()).epoch], ["1", 0]);
+  },
+
+  async bug(env, which) {
+    const name = "bug-" + which;
+    const cache = () => cluster(env.CACHE, { name, shards: 1 });
+    assign(env, name + ":" + which, "buggy");
+    await rejects(cache().set("a", 1), /helper is not a function/);
+    await deploy(env, name + ":" + which, "new");
+    same(await cache().get("a"), null);
+  },
+
+  async unversionedSource(env) {
+    const cache = cluster(env.CACHE, { name: "source", shards: 1 });
+    assign(env, "source:0", "unversioned");
+    await cache.set("a", 1);
+    await cache.reshard(2);
+    const problem = await until(async () => (await cache.status()).moves[0].problem);
+    same(/shard 0 runs an incompatible Cachelet release/.test(problem), true);
+    same((await cache.status()).shards.map(({ keys }) => keys), [1, 0]);
+    await deploy(env, "source:0", "new");
+    same((await idle(cache)).shards.map(({ keys }) => keys), [0, 1]);
   },
 
   async routing(env) {
@@ -269,24 +284,20 @@ const scenarios = {
 };
 `;
 
-const runners = {};
-for (const commit of ["05911d7", "371eb1d", "d66b8d7", "ac7ca0e9", "7b237e98"]) {
-  writeFileSync(join(directory, `${commit}.mjs`), released(`${commit}.js`));
-  const modules = [{ type: "CompiledWasm", path: `wasm/${commit}.wasm`, contents: released(`${commit}.wasm`) }];
-  runners[commit] = scenarioRunner("object-deploys", sourceFor(commit), { CACHE: "Cache" }, { modules });
-}
+const modules = [{ type: "CompiledWasm", path: `wasm/${RELEASE}.wasm`, contents: released(`${RELEASE}.wasm`) }];
+const run = scenarioRunner("object-deploys", source, { CACHE: "Cache" }, { modules });
 
-for (const [commit, run] of Object.entries(runners)) {
-  test(`a client of ${commit} uses a current object`, () => run("single", "old", "new"));
-  test(`a current client uses an object of ${commit}`, () => run("single", "new", "old"));
-  test(`a client keeps working when its object of ${commit} is upgraded`, () => run("upgrade"));
-  test(`a mixed cluster serves both clients and reshards, with a map of ${commit}`, () => run("mixed", "old"));
-  test(`a cluster with shards of ${commit} and a current map does the same`, () => run("mixed", "new"));
-}
-
-const run = runners["05911d7"];
-test("sync tokens work with shards and replicas of 05911d7", () => run("syncToken"));
-test("05911d7 refuses a current store and leaves its rows untouched", () => run("rollback"));
-test("a caller with a newer cluster version is refused and changes nothing", () => run("newerCaller"));
-test("cluster state of a newer version is refused and left untouched", () => run("newerState"));
-test("ratelimitPrefix is never ignored by a client or cluster of 05911d7", () => run("routing"));
+test("a client of 0.4.0 uses a current object", () => run("single", "old", "new"));
+test("a current client uses an object of 0.4.0", () => run("single", "new", "old"));
+test("a client keeps working when its object of 0.4.0 is upgraded", () => run("upgrade"));
+test("a mixed cluster serves both clients and reshards, with a map of 0.4.0", () => run("mixed", "old"));
+test("a cluster with shards of 0.4.0 and a current map does the same", () => run("mixed", "new"));
+test("sync tokens work with shards and replicas of 0.4.0", () => run("syncToken"));
+test("ratelimitPrefix is never ignored by a client or cluster of 0.4.0", () => run("routing"));
+for (const version of ["none", 0, 2])
+  test(`a caller with cluster version ${version} is refused and changes nothing`, () => run("otherCaller", version));
+test("no slots move from a shard without a cluster version until it is upgraded", () => run("unversionedSource"));
+test("cluster state of a newer version is refused and left untouched, and state without one opens", () =>
+  run("newerState"));
+test("the map reports a TypeError of a shard", () => run("bug", 0));
+test("the map reports a TypeError of the witness", () => run("bug", "witness"));

@@ -1,10 +1,7 @@
 // The hourly history of a Durable Object in workerd: its contents, the rows that it costs and the counts that it can lose.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { after, test } from "node:test";
-import { brotliDecompressSync } from "node:zlib";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
 import { mergeReports } from "../../dist/cloudflare/cluster/history.js";
 import { formatReport, parseReport } from "../../dist/cloudflare/history-format.js";
 import { metrics } from "../../dist/http/metrics.js";
@@ -14,19 +11,12 @@ import { scenarioRunner } from "./cluster-worker.mjs";
 /** workerd evicts an object after ten idle seconds. */
 const HIBERNATION_MS = 12_000;
 
-const released = (file) => brotliDecompressSync(readFileSync(`tests/released/builds/ac7ca0e9.${file}.br`));
-const directory = mkdtempSync(join(tmpdir(), "cachelet-release-"));
-after(() => rmSync(directory, { recursive: true, force: true }));
-writeFileSync(join(directory, "old.mjs"), released("js"));
-
-const source = `import * as old from ${JSON.stringify(join(directory, "old.mjs"))};
-${readFileSync("tests/cloudflare/history-scenarios.mjs", "utf8")}`;
+const source = readFileSync("tests/cloudflare/history-scenarios.mjs", "utf8");
 const run = scenarioRunner(
   "object-history",
   source,
   { CACHE: "Cache", PLAIN: "Plain", STORED: "Stored" },
   {
-    modules: [{ type: "CompiledWasm", path: "wasm/ac7ca0e9.wasm", contents: released("wasm") }],
     compatibilityFlags: ["experimental"],
   },
 );
@@ -50,7 +40,6 @@ test("the application's rollbacks neither undo counts nor restart the object", (
 test("deleteAll() ends the history, and leaves no table", () => run("deleteAll"));
 test("a database that is too full for the table fails no command", () => run("full", false));
 test("a database that is too full for another hour fails no command", () => run("full", true));
-test("release 0.3.0 opens an object that has a history", () => run("earlierRelease"));
 test("history format 1 stays readable", () =>
   run("storedExample", readFileSync("tests/released/history-1/history.sql", "utf8")));
 test("a cluster's history covers idle, added and removed shards", () => run("cluster"));

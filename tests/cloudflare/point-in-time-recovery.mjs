@@ -111,7 +111,7 @@ const targets = {
     storedKeys: (name) => env.CACHE.getByName(name).storedKeys(),
     getDirectly: (name, entry, key) => directReads[entry](env.CACHE.getByName(name), key).catch(String),
     pullReplicaUpdate: (name) =>
-      env.CACHE.getByName(name + ":0").cacheletCluster({ name, shards: 2 }, "update", 0, "apac", { source: "", batches: 0 }),
+      env.CACHE.getByName(name + ":0").cacheletCluster({ name, shards: 2, version: 1 }, "update", 0, "apac", { source: "", batches: 0 }),
     async wakeAnHourLater(binding, name, command) {
       const { now } = Date;
       Date.now = () => now() + 3_600_000;

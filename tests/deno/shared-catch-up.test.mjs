@@ -1,10 +1,10 @@
-// Overlapped reads and the compaction of dead data in `cachelet/deno`: under faults, and beside earlier releases.
+// Overlapped reads and the compaction of dead data in `cachelet/deno`: under faults, and beside 0.4.0.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { ReadAhead } from "../../dist/deno/read-ahead.js";
 import { fail, Fleet } from "./fleet.mjs";
-import { loadRelease, RELEASED } from "./released.mjs";
+import { RELEASED } from "./released.mjs";
 import { until } from "../support/wait.mjs";
 
 const MIB = 1 << 20;
@@ -139,36 +139,32 @@ test("a failed compaction of dead data is reported, and repeated after a minute"
   await until("the parts are deleted", () => fleet.stored("parts").length === 1);
 });
 
-test("instances of release 371eb1d and current ones read and replace each other's snapshots", async (t) => {
+test("a snapshot whose record lacks `memory` is read, and compacted once its data is dead", async (t) => {
   const fleet = new Fleet(t);
-  const old = await fleet.open(RELEASED);
-  await store(old, 30, { ex: 60 });
-  await old.compact();
+  const writer = await fleet.open();
+  await store(writer, 30, { ex: 60 });
+  await writer.compact();
+  await writer.incr("n");
+  await writer.close();
+  const [{ key, value }] = fleet.stored("snapshot");
+  assert.ok(value.memory > 0 && value.parts > 40);
+  delete value.memory;
+  await fleet.kv.handle().atomic().set(key, value).commit();
   fleet.now += 61_000;
-  assert.equal(await old.incr("n"), 1);
-  assert.ok(snapshotOf(fleet).parts > 40);
 
   await (await fleet.open()).close();
   assert.equal(snapshotOf(fleet).parts, 1);
-  assert.deepEqual([await old.incr("n"), await (await fleet.open(RELEASED)).incr("n")], [2, 3]);
-
-  const current = await fleet.open();
-  await old.compact();
-  for (const at of range(200)) await old.rpush("order", at);
-  assert.deepEqual(await current.lrange("order", 0, -1), range(200).map(String));
-  assert.deepEqual([await current.incr("n"), await old.incr("n"), await (await fleet.open()).dbsize()], [4, 5, 2]);
+  assert.equal(await (await fleet.open()).incr("n"), 2);
 });
 
-for (const release of ["d66b8d7", "ac7ca0e9", "7b237e98"]) {
-  test(`instances of release ${release} and current ones read each other's logs and snapshots`, async (t) => {
-    const fleet = new Fleet(t);
-    const builds = [await loadRelease(release), undefined];
-    const instances = [await fleet.open(builds[0]), await fleet.open(builds[1])];
-    let count = 0;
-    for (const compactor of instances) {
-      for (const db of instances) assert.equal(await db.incr("n"), ++count);
-      await compactor.compact();
-      for (const build of builds) assert.equal(await (await fleet.open(build)).incr("n"), ++count);
-    }
-  });
-}
+test("instances of 0.4.0 and current ones read each other's logs and snapshots", async (t) => {
+  const fleet = new Fleet(t);
+  const builds = [RELEASED, undefined];
+  const instances = [await fleet.open(builds[0]), await fleet.open(builds[1])];
+  let count = 0;
+  for (const compactor of instances) {
+    for (const db of instances) assert.equal(await db.incr("n"), ++count);
+    await compactor.compact();
+    for (const build of builds) assert.equal(await (await fleet.open(build)).incr("n"), ++count);
+  }
+});

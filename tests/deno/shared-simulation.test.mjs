@@ -150,7 +150,7 @@ for (let seed = 1; seed <= SEEDS; seed++) {
         await run(instance, { argv: ["INCR", "late"] });
         return storedParts() < 15;
       });
-      // Release 371eb1d does not know every generated command, so it takes part only here.
+      // The previous release may not know every generated command, so it takes part only here.
       await run(released, { argv: ["INCR", "late"] });
       if (chance.percent(50)) await released.compact();
       await released.close();

@@ -166,7 +166,7 @@ window.checkRecords = async (name, acknowledged) => {
 const bundle = async (entry) => (await build({ entryPoints: [join(folder, entry)], bundle: true, write: false, format: "iife", target: "es2022", conditions: ["browser"], logLevel: "error" })).outputFiles[0].contents;
 const scripts = { "/page.js": await bundle("page.mjs"), "/worker.js": await bundle("worker.mjs"), "/shared.js": await bundle("shared.mjs") };
 scripts["/strict.js"] = await bundle("js/storage/strict-mode.mjs");
-scripts["/05911d7.js"] = brotliDecompressSync(readFileSync(new URL("../released/builds/05911d7.tabs.js.br", import.meta.url)));
+scripts["/7b237e98.js"] = brotliDecompressSync(readFileSync(new URL("../released/builds/7b237e98.tabs.js.br", import.meta.url)));
 const wasm = readFileSync(join(dirname(folder), "node_modules/cachelet/dist/wasm/cachelet.wasm"));
 const server = createServer((request, response) => {
   if (request.url === "/cachelet.wasm") return response.setHeader("content-type", "application/wasm").end(wasm);

@@ -1,4 +1,4 @@
-// cachelet/rate-limit when the database's clock is set back, also beside the limiters of earlier releases.
+// cachelet/rate-limit when the database's clock is set back, also beside the limiter of 0.4.0.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open } from "cachelet";
@@ -6,15 +6,12 @@ import { rateLimiter } from "cachelet/rate-limit";
 import { importBuild } from "../js/released/builds.mjs";
 import { LIMIT, MODELS, usedSince, WINDOW } from "./models.mjs";
 
-const RELEASES = {
-  "0.3.0": await importBuild("ac7ca0e9", "rate-limit"),
-  "0.4.0": await importBuild("7b237e98", "rate-limit"),
-};
+const released = await importBuild("7b237e98", "rate-limit");
 
 const ALGORITHMS = Object.keys(MODELS);
 const STEPS = [1, 500, 1_000, 1_500, 11_000, 59_000, 61_000, 3_600_000, 365 * 86_400_000];
 
-async function start(t, limits, released = RELEASES["0.3.0"]) {
+async function start(t, limits) {
   const clock = { now: 1_800_000_000_000 };
   const db = await open({ now: () => clock.now });
   t.after(() => db.close());
@@ -126,16 +123,14 @@ for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 9]) {
   });
 }
 
-for (const [version, released] of Object.entries(RELEASES)) {
-  test(`limiters of ${version} and current ones share a key, and decide as ${version} does alone`, async (t) => {
-    const rules = ALGORITHMS.map((algorithm, at) => ({ algorithm, limit: 20 + 10 * at, window: 3_000 * (at + 1) }));
-    const { clock, limiter, old } = await start(t, rules, released);
-    const random = randomOf(1);
-    for (let turn = 0; turn < 1_000; turn++) {
-      clock.now += random(50) === 0 ? random(12_000) : random(400);
-      const options = { cost: random(4) };
-      const shared = await [limiter, old][random(2)].limit("shared", options);
-      assert.deepEqual(shared, await old.limit("alone", options), `turn ${turn}`);
-    }
-  });
-}
+test("limiters of 0.4.0 and current ones share a key, and decide as 0.4.0 does alone", async (t) => {
+  const rules = ALGORITHMS.map((algorithm, at) => ({ algorithm, limit: 20 + 10 * at, window: 3_000 * (at + 1) }));
+  const { clock, limiter, old } = await start(t, rules);
+  const random = randomOf(1);
+  for (let turn = 0; turn < 1_000; turn++) {
+    clock.now += random(50) === 0 ? random(12_000) : random(400);
+    const options = { cost: random(4) };
+    const shared = await [limiter, old][random(2)].limit("shared", options);
+    assert.deepEqual(shared, await old.limit("alone", options), `turn ${turn}`);
+  }
+});

@@ -55,12 +55,12 @@ for (const release of ["d66b8d7", "ac7ca0e9", "7b237e98"]) {
   check(`${release}: a signed-in session`, () =>
     callInPage(scenario("d66b8d7", "session"), "verify", dump(release, "session")),
   );
-
-  check(`${release}: its scoped client uses a current server`, () => {
-    const source = brotliDecompressSync(readFileSync(fixture(`builds/${release}.remote.js.br`))).toString();
-    return withScopedServer((server, db) => {
-      const writer = setInterval(() => db.pipeline().incr("user:7:count").publish("news", "hello").exec(), 50);
-      return callInPage(helper("scoped-page.mjs"), source, server).finally(() => clearInterval(writer));
-    });
-  });
 }
+
+check("the scoped client of 7b237e98 uses a current server", () => {
+  const source = brotliDecompressSync(readFileSync(fixture("builds/7b237e98.remote.js.br"))).toString();
+  return withScopedServer((server, db) => {
+    const writer = setInterval(() => db.pipeline().incr("user:7:count").publish("news", "hello").exec(), 50);
+    return callInPage(helper("scoped-page.mjs"), source, server).finally(() => clearInterval(writer));
+  });
+});

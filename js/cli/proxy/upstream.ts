@@ -119,7 +119,7 @@ export class Upstream {
       return NOTHING;
     };
     for (const args of [...commands, ...loginCommands(options)]) this.#enqueue(args, checkLogin, false);
-    // See js/cloudflare/cluster/socket-standalone.ts. Older Workers refuse this, and still serve other commands.
+    // See js/cloudflare/cluster/socket-standalone.ts.
     if (isCluster) this.#enqueue(["CLIENT", "CAPA", "standalone"], () => NOTHING, false);
     await this.settled();
   }

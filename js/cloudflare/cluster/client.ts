@@ -71,8 +71,8 @@ export interface ClusterStatus {
     keys: number;
     /** The size of the shard's WebAssembly memory in bytes. It includes free space, and omits keys that are not loaded. */
     memory: number;
-    /** The bytes in use, like `used_memory` in `INFO`. A shard that still runs an earlier release omits it. */
-    usedMemory?: number;
+    /** The bytes in use, like `used_memory` in `INFO`. */
+    usedMemory: number;
   }[];
   /** The pending slot migrations. `problem` is the latest error that keeps one from progressing. */
   moves: { from: number; to: number; slots: number; problem?: string }[];
@@ -185,7 +185,7 @@ export class Cluster extends AsyncClient {
           });
         // During a resharding, a shard can also learn of a move before the map delivers it.
         if (isRestored && !isBusy) restored.push(shard);
-        return { shard, slots: count(rangesOf(table, shard)), keys, memory, ...(usedMemory && { usedMemory }) };
+        return { shard, slots: count(rangesOf(table, shard)), keys, memory, usedMemory };
       }),
     );
     const problem = mapProblem ?? (restored.length > 0 ? restoredWithoutMap(restored) : undefined);

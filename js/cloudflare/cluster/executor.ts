@@ -116,15 +116,12 @@ export class ClusterExecutor extends ShardedExecutor<number> {
 
   override wait(args: Args, binary: boolean, signal?: AbortSignal): Promise<Reply> {
     const prefix = this.#view.cluster.ratelimitPrefix;
-    if (prefix === undefined) return super.wait(args, binary, signal);
-    const wait = () => super.wait(taggedCommand(prefix, args), binary, signal);
-    return this.#view.isUnconfirmed ? this.#view.confirmRouting().then(wait) : wait();
+    return super.wait(prefix === undefined ? args : taggedCommand(prefix, args), binary, signal);
   }
 
   override batch(given: readonly Args[], atomic: boolean, binary: boolean): Promise<Reply[] | null> {
     if (this.isClosed) return super.batch(given, atomic, binary);
-    const view = this.#view;
-    const prefix = view.cluster.ratelimitPrefix;
+    const prefix = this.#view.cluster.ratelimitPrefix;
     const commands = prefix === undefined ? given : given.map((args) => taggedCommand(prefix, args));
     const isClusterWide = commands.some(atomic ? needsAllNodes : isForCluster);
     let liftBarrier: (() => void) | undefined;
@@ -135,11 +132,8 @@ export class ClusterExecutor extends ShardedExecutor<number> {
         return atomic ? this.route(commands, true, binary) : this.runPipeline(commands, binary, [], onBlocked);
       return atomic ? this.#onOnlyShard(commands, binary) : this.#inParts(commands, binary, onBlocked);
     };
-    const run = () => (view.isUnconfirmed ? view.confirmRouting().then(send) : send());
-    // Later commands wait for the first one's confirmation, and are then sent together.
-    const isBarrier = isClusterWide || (view.isUnconfirmed && !this.#barrier);
-    const replies = this.#barrier ? this.#barrier.then(run) : run();
-    if (isBarrier) {
+    const replies = this.#barrier ? this.#barrier.then(send) : send();
+    if (isClusterWide) {
       const barrier = (this.#barrier = new Promise<void>((resolve) => (liftBarrier = () => resolve())));
       void replies.then(liftBarrier, liftBarrier);
       void barrier.then(() => this.#barrier === barrier && (this.#barrier = undefined));

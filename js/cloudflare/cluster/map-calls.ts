@@ -1,4 +1,4 @@
-// The map's RPC to the shards and the witness. During a deploy, they may run a release that lacks some of these calls.
+// The map's RPC to the shards and the witness.
 import { ReplyError } from "../../errors/index.js";
 import { withTimeout } from "../../timing/timeouts.js";
 import type { MapHost } from "./map.js";
@@ -10,9 +10,6 @@ const SHARD_TIMEOUT_MS = 3_000;
 const WITNESS_TIMEOUT_MS = 10_000;
 
 const within = <T>(ms: number, call: Promise<T>) => withTimeout(call, ms, () => new Error(`no reply in ${ms} ms`));
-
-/** Whether an object runs a release that lacks a call. */
-export const isUnknownCall = (error: unknown): boolean => /is not a function|unknown cluster call/.test(String(error));
 
 /** @param reachesCluster whether the stubs lead to the objects that clients use. Otherwise a call would create others */
 export function mapCalls(
@@ -27,19 +24,14 @@ export function mapCalls(
       reachesCluster() ? stubOf(index).cacheletCluster(cluster, "report", index, sealBelow) : undefined,
     recheck: (index) => stubOf(index).cacheletCluster(cluster, "recheck", index),
     async witness(update) {
+      if (!reachesCluster()) return update ? (substitute = updatedRecord(substitute, update)) : substitute;
       try {
-        if (reachesCluster())
-          return await within(WITNESS_TIMEOUT_MS, stubOf("witness").cacheletCluster(cluster, "witness", update));
+        return await within(WITNESS_TIMEOUT_MS, stubOf("witness").cacheletCluster(cluster, "witness", update));
       } catch (error) {
-        if (!isUnknownCall(error))
-          throw new ReplyError(`ERR the cluster's map cannot reach "${cluster.name}:witness" (${String(error)})`);
+        throw new ReplyError(`ERR the cluster's map cannot reach "${cluster.name}:witness" (${String(error)})`);
       }
-      return update ? (substitute = updatedRecord(substitute, update)) : substitute;
     },
-    promptly: (call) =>
-      within(SHARD_TIMEOUT_MS, call).catch((error: unknown) =>
-        isUnknownCall(error) ? undefined : Promise.reject(error),
-      ),
+    promptly: (call) => within(SHARD_TIMEOUT_MS, call),
     shard: (index) => ({
       take: (table, move) => stubOf(index).cacheletCluster(cluster, "take", index, table, move),
       learn: (table) => stubOf(index).cacheletCluster(cluster, "learn", index, table),

@@ -19,11 +19,12 @@
 // If an engine refuses a move several times, the map plans moves back to the layout from before the resharding. If one
 // of those fails too, the slots stay where they are. Any other error is transient, and is retried with exponential
 // backoff.
+import { messageOf } from "../../database/store/errors.js";
 import { ReplyError } from "../../errors/index.js";
 import { doublingDelay } from "../../timing/backoff.js";
 import { MapCheck, type MapCheckHost } from "./map-check.js";
 import { rebuiltTable, removedShards, type ReportOf } from "./map-recovery.js";
-import { moveFailureReason, moveProblem } from "./move-failure.js";
+import { moveFailureReason } from "./move-failure.js";
 import { aheadOfMap, incompleteRestore } from "./restore-messages.js";
 import {
   checkShards,
@@ -77,7 +78,7 @@ export interface MapState {
   readonly backoff?: Backoff | undefined;
   /** At epoch 0: the shards knew no later table when this one was created. */
   readonly hasAskedShards?: true;
-  /** Earlier releases have no witness object, and omit this. */
+  /** Absent in state that was stored before the cluster had a witness object. */
   readonly hasWitness?: true;
 }
 
@@ -107,8 +108,8 @@ export interface MapHost extends Pick<MapCheckHost, "reportOf" | "recheck" | "wi
   /** The state is written at the end of the current turn of the event loop, before any message leaves the object. */
   save(state: MapState): void;
   shard(index: number): ShardCalls;
-  /** Rejects if a call takes longer than waking shards should wait. Returns undefined if the shard's release lacks it. */
-  promptly<T>(call: Promise<T>): Promise<T | undefined>;
+  /** Rejects if a call takes longer than waking shards should wait. */
+  promptly<T>(call: Promise<T>): Promise<T>;
   /** Schedules a call of {@link ClusterMap.round}. */
   wake(): void;
   now(): number;
@@ -386,7 +387,7 @@ export class ClusterMap {
       return answer;
     } catch (error) {
       const reason = moveFailureReason(error);
-      this.problems.set(index, reason ?? moveProblem(index, error));
+      this.problems.set(index, reason ?? messageOf(error));
       this.#calls.failed++;
       if (reason !== undefined) onRefusal?.(reason);
       return undefined;

@@ -28,13 +28,14 @@ import type { Settings } from "../object/settings.js";
 import type { RpcReplies } from "../rpc.js";
 import { clusterSource } from "./backup-source.js";
 import { ClusterMap, type MapState, type Wake } from "./map.js";
-import { isUnknownCall, mapCalls } from "./map-calls.js";
+import { mapCalls } from "./map-calls.js";
 import type { Report } from "./map-recovery.js";
 import { MessageRouter } from "./messages.js";
 import { decoded } from "./own-keys.js";
 import {
+  checkCaller,
   checkRouting,
-  checkVersion,
+  checkStoredVersion,
   CLUSTER_VERSION,
   type ClusterName,
   type MemberCalls,
@@ -112,7 +113,7 @@ export function membershipOf({ sql }: ObjectStorage): Membership | undefined {
   try {
     const [row] = sql.exec("SELECT state FROM cachelet_cluster").toArray();
     const membership = row && (JSON.parse(row["state"] as string) as Membership);
-    checkVersion("this object's stored state", membership?.version);
+    checkStoredVersion(membership?.version);
     return membership;
   } catch (error) {
     if (/no such table/.test(String(error))) return undefined;
@@ -171,7 +172,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   constructor(host: MemberHost, stored: Membership) {
     // Without stored state, `cluster` comes from the first caller.
-    if (!stored.shard && !stored.map) checkVersion("the caller", stored.cluster.version);
+    if (!stored.shard && !stored.map && !stored.witness) checkCaller(stored.cluster);
     this.#host = host;
     this.#stored = stored;
     // A caller that uses `namespace.jurisdiction()` names none, but this object's bindings are unrestricted.
@@ -187,7 +188,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
 
   /** Handles an RPC from a client or another object. */
   call(caller: ClusterName, name: keyof MemberCalls, args: unknown[]): Promise<unknown> {
-    checkVersion("the caller", caller.version);
+    checkCaller(caller);
     if (name === "run") return this.#run(caller, ...(args as Parameters<MemberCalls["run"]>));
     if (name === "read") return this.#read(caller, ...(args as Parameters<MemberCalls["read"]>));
     if (typeof this[name] !== "function")
@@ -268,6 +269,11 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
    */
   async #pullFrom(other: number, table: SlotTable, pull: Pull): Promise<Batch | undefined> {
     const batch = await this.#stubOf(other).cacheletCluster(this.#cluster, "pull", other, table, pull);
+    // A source without a cluster version does not refuse this call, and its export could lack keys.
+    if (batch && batch.isHeld === undefined)
+      throw new ReplyError(
+        `ERR shard ${other} runs an incompatible Cachelet release. The move resumes after the deploy`,
+      );
     const shard = this.#shard!;
     const isJoining = rangesOf(shard.table, shard.index).length === 0;
     if (batch?.settings && isJoining) this.#host.settings.adopt(batch.settings);
@@ -343,11 +349,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
   async #openMap(): Promise<ClusterMap> {
     const map = this.#asMap();
     const { shards, ratelimitPrefix } = this.#cluster;
-    await map.open(shards, ratelimitPrefix).catch((error: unknown) => {
-      // During a deploy, a shard may run a release without `report`. `#checkMap` covers that case.
-      if (!isUnknownCall(error)) throw error;
-      map.table(shards, ratelimitPrefix);
-    });
+    await map.open(shards, ratelimitPrefix);
     return map;
   }
 
@@ -427,7 +429,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     end: () => void,
     caller: ClusterName,
   ): Promise<() => void> {
-    checkVersion("the caller", caller.version);
+    checkCaller(caller);
     const shard = await this.#forClient(index, epoch);
     checkRouting(caller, shard.table);
     await shard.meet(epoch);
@@ -601,7 +603,7 @@ export class Member implements Omit<MemberCalls, "run" | "read"> {
     await map.checkBeforeResharding(shards);
   }
 
-  /** A shard of any release returns its table to a caller whose epoch is lower. */
+  /** A shard returns its table to a caller whose epoch is lower. */
   async #tableOf(shard: number): Promise<SlotTable> {
     const run = { commands: [], epoch: -1, resp2: false };
     return ((await this.#stubOf(shard).cacheletCluster(this.#cluster, "run", shard, run)) as Ran).table!;

@@ -4,7 +4,7 @@ import type { Revocation } from "../../http/scoped/revocation.js";
 import type { Arg } from "../../resp/codec.js";
 import type { Cursor, Piece } from "../backup/source.js";
 import type { BackupStatus } from "../backup/status.js";
-import { requireRpc, type RpcReplies, type StubOptions, stubOptions } from "../rpc.js";
+import { DEPLOY_SAME_RELEASE, requireRpc, type RpcReplies, type StubOptions, stubOptions } from "../rpc.js";
 import type { ReshardFailure, Wake } from "./map.js";
 import type { Report } from "./map-recovery.js";
 import type { Region } from "./regions.js";
@@ -16,8 +16,7 @@ import type { WitnessRecord, WitnessUpdate } from "./witness.js";
 
 /**
  * The version of the cluster's RPC and of its stored state. Two releases run at once during a deploy, so raise it only
- * for a change that this release would misread. An optional field needs no new version. Releases that send and store
- * no version use version 1.
+ * for a change that the previous release would misread. An optional field needs no new version.
  */
 export const CLUSTER_VERSION = 1;
 
@@ -71,8 +70,8 @@ export interface ShardFigures {
   readonly keys: number;
   /** The size of the engine's memory in bytes, including free space. */
   readonly memory: number;
-  /** The bytes in use. Earlier releases omit it. */
-  readonly usedMemory?: number;
+  /** The bytes in use. */
+  readonly usedMemory: number;
 }
 
 /** The state of a resharding. */
@@ -87,7 +86,7 @@ export interface Progress {
 
 /** The calls that an object of a cluster accepts. */
 export interface MemberCalls {
-  /** With `acceptsBare`, the result may be the replies alone, which RPC returns faster. Earlier releases ignore it. */
+  /** With `acceptsBare`, the result may be the replies alone, which RPC returns faster. */
   run(index: number, run: Run, acceptsBare?: true): Promise<Ran | RpcReplies>;
   read(index: number, run: Run, region: Region, maxStale: number): Promise<Ran>;
   update(index: number, region: Region, position: Position): Promise<Update>;
@@ -98,7 +97,6 @@ export interface MemberCalls {
   learn(index: number, table: SlotTable): Promise<boolean>;
   take(index: number, table: SlotTable, move: number): Promise<number | undefined>;
   pull(index: number, table: SlotTable, pull: Pull): Promise<Batch | undefined>;
-  /** Maps of earlier releases ignore `wake`. */
   table(wake?: Wake): Promise<SlotTable>;
   report(index: number, sealBelow?: number): Promise<Report | undefined>;
   recheck(index: number): Promise<void>;
@@ -160,11 +158,19 @@ export function stubOf(
   return requireRpc<MemberStub>(place.get(id, stubOptions(locationHint, isRetry)), "cacheletCluster");
 }
 
-/** Refuses a call, or stored state, from a release that this one cannot understand. */
-export function checkVersion(subject: "the caller" | "this object's stored state", version = 1): void {
+/** Refuses a caller with another version. */
+export function checkCaller({ version }: ClusterName): void {
+  if (version === CLUSTER_VERSION) return;
+  throw new ReplyError(
+    `ERR the caller has cluster version ${version ?? "none"}, but this object supports only version ${CLUSTER_VERSION}. ${DEPLOY_SAME_RELEASE}`,
+  );
+}
+
+/** Refuses state that a newer release has stored. State without a number has version 1. */
+export function checkStoredVersion(version = 1): void {
   if (version <= CLUSTER_VERSION) return;
   throw new ReplyError(
-    `ERR ${subject} has cluster version ${version}, but this object supports only version ${CLUSTER_VERSION}. Deploy the newer Cachelet release to the Worker that exports its class`,
+    `ERR this object's stored state has cluster version ${version}, but this object supports only version ${CLUSTER_VERSION}. Deploy the newer Cachelet release to the Worker that exports its class`,
   );
 }
 
@@ -174,6 +180,6 @@ export function checkRouting({ name, ratelimitPrefix }: ClusterName, table: Slot
   throw new ReplyError(
     table.ratelimitPrefix === undefined
       ? `ERR cluster "${name}" was created without ratelimitPrefix, which cannot be added later. Remove the option, or create a cluster with another name`
-      : `ERR cluster "${name}" was created with ratelimitPrefix: "${table.ratelimitPrefix}". Pass the same option to every cluster() call, with a Cachelet release that supports it`,
+      : `ERR cluster "${name}" was created with ratelimitPrefix: "${table.ratelimitPrefix}". Pass the same option to every cluster() call`,
   );
 }

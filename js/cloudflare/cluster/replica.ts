@@ -35,8 +35,8 @@ export interface Update extends Position {
   readonly bytes: Uint8Array;
   /** Nothing is left to send. */
   readonly isWhole: boolean;
-  /** An estimate of what remains to be sent. Earlier releases omit it. */
-  readonly left?: number;
+  /** An estimate of what remains to be sent. */
+  readonly left: number;
   readonly table: SlotTable;
 }
 
@@ -50,7 +50,7 @@ const MAX_RETRY_MS = 60_000;
 /** The maximum number of batches in one catch-up. They hold twice as much data as an isolate can. */
 const MAX_BATCHES = 256;
 
-/** The reason in a shard's refusal. It is an error, because replicas of earlier releases then back off too. */
+/** The reason in a shard's refusal. */
 const REFUSAL = "read replicas do not support maxstorage";
 
 /** The shard's side of replication: one export per region. */
@@ -221,7 +221,7 @@ export class ReadReplica {
       // This engine has no timers, so replaced values are freed here.
       this.#instance.tick();
       this.#position = { source, batches };
-      if (left !== undefined) progress.record(left);
+      progress.record(left);
       if (!isWhole) continue;
       this.#snapshot = { table, at };
       return true;

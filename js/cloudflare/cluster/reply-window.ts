@@ -2,8 +2,6 @@
 // Each command that it leaves for a later call gets a status reply, and the first one estimates the size of its reply:
 //
 //   $5 hello    +MARKER 500012    +MARKER    +MARKER
-//
-// Shards of earlier releases ignore the window, and run every command.
 import { isRepeatable } from "../../client/core/traits.js";
 import { MAX_BUFFERED_BYTES } from "../../http/isolate-memory.js";
 import { dropTails, sizeWithTail } from "../../http/reply-tail.js";

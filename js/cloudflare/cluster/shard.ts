@@ -6,7 +6,7 @@ import type { SettingRow } from "../object/settings-table.js";
 import { ExportProgress } from "./export-progress.js";
 import type { Wake } from "./map.js";
 import type { Report } from "./map-recovery.js";
-import { moveFailure, moveFailureReason } from "./move-failure.js";
+import { moveFailure } from "./move-failure.js";
 import { changesSlots, CONFIRM_AFTER_MS, mayReturnTo, type Provisional } from "./provisional.js";
 import { isWithin, type Move, type Range, rangesOf, type SlotTable } from "./table.js";
 
@@ -22,7 +22,7 @@ interface Taking {
   readonly source: string;
   /** The number of stored batches. */
   readonly batches: number;
-  /** The keys are incomplete, and the map cannot commit them. Earlier releases omit it. */
+  /** The keys are incomplete, and the map cannot commit them. */
   readonly isPartial?: true;
   /** The attempt that the keys completed. */
   readonly attempt?: number;
@@ -55,8 +55,8 @@ export interface Batch {
   readonly bytes: Uint8Array;
   /** The export has caught up or stalled, so the next pull should request a hold. */
   readonly isNearEnd: boolean;
-  /** Whether the source holds the slots. Earlier releases omit it, and do not detect a stalled export. */
-  readonly isHeld?: boolean;
+  /** Whether the source holds the slots. */
+  readonly isHeld: boolean;
   /** Set if the slots are held and this batch completes the export. It is the attempt that the map may commit. */
   readonly attempt?: number;
   /** The function libraries, as returned by FUNCTION DUMP. They accompany `attempt`. */
@@ -65,7 +65,7 @@ export interface Batch {
   readonly revocations?: readonly Revocation[];
   /** The session of HOTKEYS, which is empty if there is none. It also accompanies `attempt`. */
   readonly hotKeys?: Uint8Array | undefined;
-  /** The stored parameters and users. They accompany the first batch and `attempt`. Earlier releases omit them. */
+  /** The stored parameters and users. They accompany the first batch and `attempt`. Release 0.4.0 omits them. */
   readonly settings?: readonly SettingRow[];
 }
 
@@ -147,9 +147,6 @@ const MAX_FENCE_RETRY_MS = 3_200;
 
 /** Batches that one `take` call pulls, unless the source holds the slots. */
 const MAX_BATCHES = 64;
-
-/** A source of an earlier release is asked to hold the slots after this many batches. */
-const LEGACY_HOLD_AFTER_BATCHES = 32;
 
 /** An export in progress. */
 interface ActiveExport {
@@ -485,22 +482,11 @@ export class Shard {
     if (this.#taking?.move !== id) {
       const taking = {
         move: id,
-        attempt: this.#take(move).finally(() => this.#taking === taking && (this.#taking = undefined)),
+        attempt: this.#pullBatches(move).finally(() => this.#taking === taking && (this.#taking = undefined)),
       };
       this.#taking = taking;
     }
     return this.#taking!.attempt;
-  }
-
-  async #take(move: Move): Promise<number | undefined> {
-    try {
-      return await this.#pullBatches(move);
-    } catch (error) {
-      // A source of an earlier release would continue its export without the key that it failed to send.
-      if (moveFailureReason(error) !== undefined && this.#state.taking?.move === move.id)
-        this.#invalidateImport(move, this.#state.taking);
-      throw error;
-    }
   }
 
   /**
@@ -533,8 +519,6 @@ export class Shard {
       if (batch.source !== source) {
         // Keys from the previous export may have been deleted at the source since.
         await this.#discardImport();
-        // Earlier releases can misnumber the first batch of a restarted export.
-        if (batch.number !== 1) return undefined;
         // The map may have started another move meanwhile. The state records only one import, so a second one's keys
         // could never be cleaned up.
         if (!this.#move(move.id) || this.#state.taking || !this.#state.isClean) return undefined;
@@ -543,8 +527,8 @@ export class Shard {
       if (batch.attempt !== undefined) return batch.attempt;
       // Calls between objects in one process never reach the event loop, so other requests and timers would starve.
       await this.#host.pause(0);
-      isHeld = batch.isHeld ?? false;
-      isLast = batch.isNearEnd || (batch.isHeld === undefined && count >= LEGACY_HOLD_AFTER_BATCHES);
+      isHeld = batch.isHeld;
+      isLast = batch.isNearEnd;
     }
     return undefined;
   }

@@ -7,9 +7,8 @@ import type { Arg } from "../../engine/types.js";
 import type { ReplyError } from "../../errors/index.js";
 import type { Decoder } from "../../resp/codec.js";
 import { type CacheletStub, objectEndpoint } from "../endpoint.js";
-import type { RpcReplies, VersionedStub } from "../rpc.js";
+import type { RpcReplies } from "../rpc.js";
 import {
-  checkRouting,
   type ClusterName,
   type MemberCalls,
   type MemberStub,
@@ -195,36 +194,17 @@ export class View {
   }
 
   /**
-   * Whether {@link confirmRouting} must precede a command. Shards refuse a client with the wrong `ratelimitPrefix`, but
-   * those of earlier releases would ignore it.
-   */
-  get isUnconfirmed(): boolean {
-    const { ratelimitPrefix } = this.cluster;
-    return ratelimitPrefix !== undefined && ratelimitPrefix !== this.known.table.ratelimitPrefix;
-  }
-
-  async confirmRouting(): Promise<void> {
-    if (this.isUnconfirmed) await this.refresh();
-    checkRouting(this.cluster, this.known.table);
-  }
-
-  /**
    * Whether a MOVED error means that `shard` refused a command on `slot`. A script can return the same text after it
    * has written, so the shard's table decides.
    */
-  async isRedirect(error: ReplyError, shard: number, slot: number): Promise<boolean> {
-    const table = tableOfError.get(error);
-    if (table) return ownerOf(table, slot) !== shard;
-    // Shards of earlier releases send no table in sessions. The map's table is the closest substitute.
-    if (this.known.owners[slot] === shard) await this.refresh();
-    return this.known.owners[slot] !== shard;
+  isRedirect(error: ReplyError, shard: number, slot: number): boolean {
+    return ownerOf(tableOfError.get(error) ?? this.known.table, slot) !== shard;
   }
 
   /** The endpoint of a shard or its replica. {@link isRedirect} can classify its errors. */
   endpoint(shard: number, options: ShardOptions): Endpoint {
     return objectEndpoint({
-      // The endpoint calls it as a VersionedStub, which may also return a string.
-      stub: (isRetry) => new ShardStub(this, shard, options, isRetry) as ShardStub & CacheletStub,
+      stub: (isRetry) => new ShardStub(this, shard, options, isRetry),
       renews: true,
       commandTimeout: this.commandTimeout,
       resp2: options.resp2 ?? false,
@@ -291,7 +271,7 @@ export interface ShardOptions {
 }
 
 /** Makes a shard, or its replica, look like a single object. */
-class ShardStub implements VersionedStub {
+class ShardStub implements CacheletStub {
   readonly #view: View;
   readonly #index: number;
   readonly #options: ShardOptions;

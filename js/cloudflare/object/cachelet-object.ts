@@ -45,7 +45,7 @@ import { checkFields, revealGetters } from "./fields.js";
 import { History } from "./history.js";
 import { HostInfo } from "./host-info.js";
 import { runInParts } from "./parts.js";
-import { asBytes, asBytesOrStream, asRpcReplies, asValue, MAX_RESULT_BYTES, type RpcReply } from "./replies.js";
+import { asBytes, asRpcReplies, asValue, MAX_RESULT_BYTES, type RpcReply } from "./replies.js";
 import { RevocationTable } from "./revocations.js";
 import { ScopedSockets } from "./scoped-sockets.js";
 import { Settings } from "./settings.js";
@@ -412,22 +412,17 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
    * RPC for {@link cacheletClient}: runs commands in a temporary session, and returns their replies in RESP3. No other
    * command runs in between, up to 8 MB of replies. With `streams`, larger ones are a stream, which must be read at once.
    */
-  async execute(
-    commands: Commands,
-    database: number | undefined,
-    streams: true,
-  ): Promise<Uint8Array | ReadableStream<Uint8Array>>;
+  async execute(commands: Commands, database: number, streams: true, version: number): Promise<RpcReplies>;
   async execute(commands: Commands, database?: number): Promise<Uint8Array>;
-  async execute(commands: Commands, database = 0, streams = false, version = 1): Promise<RpcReplies> {
-    checkRpcVersion(version);
+  async execute(commands: Commands, database = 0, streams = false, version?: number): Promise<RpcReplies> {
+    if (streams) checkRpcVersion(version);
     const check = this.#member?.checkTable();
     if (check) await check;
     const queue = this.#queue;
     const maxWholeBytes = streams ? undefined : MAX_RESULT_BYTES;
     const result = queue.inTurn(() => this.#run(commands, { database, maxWholeBytes }));
     const part = result instanceof Promise ? await result : result;
-    if (!streams) return asBytes(part);
-    return version < 2 ? asBytesOrStream(part, queue.streams) : asRpcReplies(part, queue.streams);
+    return streams ? asRpcReplies(part, queue.streams) : asBytes(part);
   }
 
   #run(commands: Commands, options: BatchOptions): Awaitable<Part> {
@@ -436,11 +431,10 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
   }
 
   /** RPC for {@link cacheletClient}: opens a session. `write` receives its RESP3 output, and `ended` is called when it ends. */
-  async attach(write: Remote<(bytes: Uint8Array) => unknown>, ended: Remote<() => unknown>): Promise<Attached>;
   async attach(
     write: Remote<(bytes: Uint8Array) => unknown>,
     ended: Remote<() => unknown>,
-    version = 1,
+    version: number,
   ): Promise<Attached> {
     checkRpcVersion(version);
     const check = this.#member?.checkTable();

@@ -61,7 +61,7 @@ export function asBytesOrStream(part: Part, streams: ReplyStreams): Uint8Array |
   return part.rest || sizeOf(part.replies) > MAX_BUFFERED_BYTES ? streams.open(part) : join(part.replies);
 }
 
-/** Returns replies in the cheapest form that version 2 of the protocol allows. */
+/** Returns replies in the cheapest form that the protocol allows. */
 export function asRpcReplies(part: Part, streams: ReplyStreams): RpcReplies {
   const { replies, rest } = part;
   if (!rest && sizeOf(replies) <= MAX_STRING_BYTES) {

@@ -14,7 +14,7 @@ import type { Changes, Lookup, RequestOf, ResultOf, SiteCalls, Write } from "./p
 import { codec, type StoredEntry } from "./stored-entry.js";
 import { TagTimes } from "./tag-times.js";
 
-/** The assumed duration of a build whose start is unknown, such as one made with release 0.2.0. */
+/** The assumed duration of a build whose start is unknown. */
 const MAX_BUILD_MS = 3_600_000;
 
 const MAX_RENDER_MS = 600_000;

@@ -4,7 +4,7 @@
 // and only beyond the size that is known to fit.
 //
 // The restart that follows such a failure discards all rows of its turn. The isolate's memory therefore carries the limit
-// to the next instance, which stores it in a short row. That row outlasts hibernation, and earlier releases ignore it.
+// to the next instance, which stores it in a short row. That row outlasts hibernation.
 import type { ObjectTable } from "./object-table.js";
 import type { RedoLog } from "./redo-log.js";
 

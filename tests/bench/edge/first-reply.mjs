@@ -1,5 +1,5 @@
 // @ts-check
-// The first reply in a new isolate, for the current build and for release 0.2.0. Every sample is a new workerd.
+// The first reply in a new isolate, for the current build and for release 0.4.0. Every sample is a new workerd.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,8 +10,7 @@ import { withWorkerd } from "../cloudflare/runtime.mjs";
 import { median, ratio } from "../measure.mjs";
 
 const ROUNDS = 15;
-const RELEASE = "d66b8d7";
-const TARGET = 0.5;
+const RELEASE = "7b237e98";
 
 /** @param {string} extension */
 const released = (extension) =>
@@ -107,10 +106,9 @@ export async function firstReply() {
     samples.push([await sampleWithCompiledEngine(current), ...(await sample(current)), ...(await sample(release))]);
   }
   const [floor, first, second, before] = [0, 1, 2, 3].map((column) => median(samples.map((row) => row[column])));
-  const verdict = `${TARGET}: ${first <= TARGET * before ? "met" : "MISSED"}`;
   const ratios = [ratio(first, before), ratio(floor, before)];
   return [
-    ["New isolate", "0.2.0, ms", "Cachelet, ms", "× 0.2.0", "engine compiled, × 0.2.0", "second object, ms", "target"],
-    ["first reply", before.toFixed(1), first.toFixed(1), ...ratios, second.toFixed(1), verdict],
+    ["New isolate", "0.4.0, ms", "Cachelet, ms", "× 0.4.0", "engine compiled, × 0.4.0", "second object, ms"],
+    ["first reply", before.toFixed(1), first.toFixed(1), ...ratios, second.toFixed(1)],
   ];
 }

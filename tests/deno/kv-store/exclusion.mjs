@@ -1,7 +1,6 @@
 // `denoKV()` and `openShared()` never run on the same prefix.
 import assert from "node:assert/strict";
-import { brotliDecompressSync } from "node:zlib";
-import { open } from "cachelet";
+import { open, openSync } from "cachelet";
 import { openShared } from "cachelet/deno";
 import { denoKV } from "cachelet/storage/deno-kv";
 import { memory } from "cachelet/storage/memory";
@@ -83,16 +82,7 @@ for (const [what, start, error] of [
   });
 }
 
-test("the engine of release 05911d7 refuses the objects of a shared prefix", async (kv) => {
-  const released = (extension) =>
-    brotliDecompressSync(Deno.readFileSync(new URL(`../../released/builds/05911d7.${extension}.br`, import.meta.url)));
-  // The stored build is for Workers. It does not include denoKV(), which lists the keys from "a" on.
-  const source = `class DurableObject {} class RpcTarget {} let module;
-    ${String(released("js")).replaceAll(/^import .*/gm, "")}
-    export { openWith };`;
-  const { openWith } = await import(URL.createObjectURL(new Blob([source], { type: "text/javascript" })));
-  const module = new WebAssembly.Module(released("wasm"));
-
+test("a store that lists every key refuses the objects of a shared prefix", async (kv) => {
   await withShared("app", { kv }, (db) => db.set("a", "1"));
   const storage = memory();
   const store = storage.open();
@@ -100,7 +90,7 @@ test("the engine of release 05911d7 refuses the objects of a shared prefix", asy
     store.write([{ kind: "put", name: key.at(-1), bytes: value }], true);
   store.close();
   for (const recover of ["refuse", "salvage"])
-    assert.throws(() => openWith(module, { storage, recover }), {
+    assert.throws(() => openSync({ storage, recover }), {
       name: "StorageError",
       message: /format version 255/,
     });

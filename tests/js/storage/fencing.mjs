@@ -3,7 +3,7 @@
 /** Runs in the page. Without Web Locks, only the keys in the store can stop a former owner. */
 async function prepare() {
   Object.defineProperty(Navigator.prototype, "locks", { value: undefined, configurable: true });
-  window.released = await import("/05911d7.js");
+  window.released = await import("/7b237e98.js");
   window.piece = (store, number, byte) =>
     window.attempt(() =>
       store.write([{ kind: "put", name: `log/${String(number).padStart(12, "0")}`, bytes: Uint8Array.of(byte) }], true),
@@ -32,7 +32,7 @@ export const fencing =
         let [owner, count] = [await storage.open(), 0];
         for (const writes of [0, 1, 2, 5, 260, 3]) {
           for (let index = 0; index < writes; index++) await window.piece(owner, count++, 1);
-          // Some owners in between take a turn and write nothing. Those of 05911d7 block no fence numbers.
+          // Some owners in between take a turn and write nothing.
           const between = { 2: storage, 5: window.released.indexedDB("racing") }[writes];
           if (between) await (await between.open()).close();
           const opening = storage.open().then(async (store) => [store, (await store.list("log/")).length]);
@@ -48,7 +48,7 @@ export const fencing =
       t.equal(rounds, Array(6).fill(["StorageTakenError", 0]));
     });
 
-    using("05911d7 stops an owner whose store it could read, and is stopped by a current one", async (t, page) => {
+    using("0.4.0 stops a current owner, and is stopped by a current one", async (t, page) => {
       await page.evaluate(prepare);
       const outcomes = await page.evaluate(async () => {
         const [current, old] = [window.adapter("mixed"), window.released.indexedDB("mixed")];

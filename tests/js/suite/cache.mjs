@@ -430,14 +430,14 @@ export default (test) => {
     );
   });
 
-  test("custom serializers store what they did in 05911d7, and other entries carry a header that it rejects", async (t) => {
+  test("an entry's header says whether a custom serializer wrote it", async (t) => {
     const { db, cache } = await made(t);
     await createCache(db, { serialize: String, deserialize: BigInt }).set("both", 5n);
     await createCache(db, { deserialize: JSON.parse }).set("one", new Date(0));
     await cache.set("default", 5);
     t.equal(db.mget("cache:k:both", "cache:k:one", "cache:k:default"), [
-      "\n5",
-      '\n"1970-01-01T00:00:00.000Z"',
+      "[0,[0]]\n5",
+      '[0,[0]]\n"1970-01-01T00:00:00.000Z"',
       "[0,[1]]\n5",
     ]);
   });

@@ -9,10 +9,6 @@ import * as full from "cachelet/tabs";
 const builds = {
   full: () => ({ ...full, indexedDB }),
   slim: () => ({ ...slim, indexedDB }),
-  "05911d7": () => import(new URL("/app/05911d7.js", location.href).href),
-  "371eb1d": () => import(new URL("/app/371eb1d.js", location.href).href),
-  d66b8d7: () => import(new URL("/app/d66b8d7.js", location.href).href),
-  ac7ca0e9: () => import(new URL("/app/ac7ca0e9.js", location.href).href),
   "7b237e98": () => import(new URL("/app/7b237e98.js", location.href).href),
 };
 
@@ -28,8 +24,7 @@ function onCleared({ reason }) {
 
 window.openBuild = async (name, { build = "full", store = name, ...options } = {}) => {
   const { openShared, indexedDB } = await builds[build]();
-  if (build !== "05911d7") options.onCleared = onCleared;
-  return openShared(name, { storage: indexedDB(store, { durability: "relaxed" }), ...options });
+  return openShared(name, { storage: indexedDB(store, { durability: "relaxed" }), onCleared, ...options });
 };
 
 window.join = async (name, options) => void (window.db = await window.openBuild(name, options));

@@ -89,35 +89,7 @@ export function engines({ test, app, call, leads }) {
     t.equal((await call(slim[0], "GET", "n")).error, "StorageError");
   });
 
-  test("tabs of 05911d7 and current ones follow each other across failovers", async (t, name) => {
-    const [old, current] = [await app(name, { build: "05911d7" }), await app(name, { config: { save: "" } })];
-    t.equal(await old.evaluate(() => window.db.isLeading), true);
-    await call(old, "SET", "k", "1");
-    for (let read = 0; read < 3; read++) t.equal(await call(current, "GET", "k"), { value: "1" });
-    t.equal(await current.evaluate(() => window.sent.includes("lease")), false);
-    t.equal(await call(current, "INCR", "k"), { value: 2 });
-
-    await close(old);
-    t.equal(await call(current, "INCR", "k"), { value: 3 });
-    t.equal(await call(current, "SAVE"), { value: "OK" });
-    await join(old, name, { build: "05911d7" });
-    const another = await app(name);
-    t.equal(await another.evaluate(() => window.readCached("k")), "3");
-    t.equal(await call(old, "INCR", "k"), { value: 4 });
-    t.equal(await call(another, "GET", "k"), { value: "4" });
-
-    // The old tab is next in the queue, and cannot read the store's new format.
-    await close(current);
-    t.equal(await call(another, "INCR", "k"), { value: 5 });
-    await t.until(async () => (await call(old, "GET", "k")).value === "5", "the old tab does not follow");
-    await close(another);
-    const { error, message } = await call(old, "GET", "k");
-    t.ok(error === "StorageError" && /format|newer|later/.test(message), `${error}: ${message}`);
-    t.equal((await join(current, name)).error, undefined);
-    t.equal(await call(current, "GET", "k"), { value: "5" });
-  });
-
-  test("unknown messages are ignored, and an incompatible leader is reported", async (t, name) => {
+  test("unknown messages are ignored", async (t, name) => {
     const page = await app();
     const seen = await page.evaluate(async (name) => {
       const channel = new BroadcastChannel(`cachelet-tabs:${name}`);
@@ -130,14 +102,58 @@ export function engines({ test, app, call, leads }) {
       };
       const count = await follower.incr("n");
       await Promise.all([follower.close(), leader.close()]);
-
-      await new Promise((held) => navigator.locks.request(`cachelet-tabs:${name}`, () => new Promise(held)));
-      channel.onmessage = () =>
-        channel.postMessage({ say: "lead", term: "t", ready: true, version: 99, oldestFollower: 99 });
-      return [count, await window.outcome(window.join(name))];
+      return count;
     }, name);
-    const message = "another tab runs a newer, incompatible version of Cachelet. Reload this page";
-    t.equal(seen, [1, { error: "StorageError", message }]);
+    t.equal(seen, 1);
+  });
+
+  test("a leader with another protocol version is reported, and is neither joined nor replaced", async (t, name) => {
+    const page = await app();
+    const seen = await page.evaluate(async (name) => {
+      const channel = new BroadcastChannel(`cachelet-tabs:${name}`);
+      const said = new Set();
+      await new Promise((held) => {
+        navigator.locks.request(`cachelet-tabs:${name}`, () => new Promise(held)).catch(() => said.add("stolen"));
+      });
+      const outcomes = [];
+      for (const lead of [
+        { ready: true },
+        { ready: false, version: 3 },
+        { ready: true, version: 3 },
+        { ready: true, version: 5 },
+      ]) {
+        channel.onmessage = ({ data }) => {
+          said.add(data.say);
+          channel.postMessage({ say: "lead", term: "t", ...lead });
+        };
+        outcomes.push(await window.outcome(window.join(name)));
+      }
+      const stores = await window.indexedDB.databases();
+      return [outcomes, [...said], stores.some((store) => store.name === `cachelet:${name}`)];
+    }, name);
+    const message = "another tab runs an incompatible version of Cachelet. Reload all tabs of this site";
+    t.equal(seen, [Array(4).fill({ error: "StorageError", message }), ["who"], false]);
+  });
+
+  test("a follower with another protocol version is told so, and gets no link", async (t, name) => {
+    const page = await app(name);
+    const seen = await page.evaluate(async (name) => {
+      const next = (channel) => new Promise((heard) => (channel.onmessage = ({ data }) => heard(data)));
+      const notices = new BroadcastChannel(`cachelet-tabs:${name}`);
+      notices.postMessage({ say: "who" });
+      const { term, oldestFollower } = await next(notices);
+      const welcomed = [];
+      // The leader answers in order, so the last link is the last to be welcomed.
+      let last;
+      for (const version of [undefined, 3, 5, 4]) {
+        const link = `link-${version}`;
+        last = next(new BroadcastChannel(`cachelet-tabs:${name}:${term}:${link}`)).then(() => welcomed.push(link));
+        notices.postMessage({ say: "join", term, member: link, link, undecided: [], version });
+      }
+      await last;
+      return [oldestFollower, welcomed];
+    }, name);
+    t.equal(seen, [4, ["link-4"]]);
   });
 
   test("one page can open, close and open without waiting, as React's StrictMode does", async (t, name) => {

@@ -77,12 +77,14 @@ const HISTORIES = {
     "a1 b1",
     async ({ store, destroy, filled }) => (await store.close().then(destroy).then(filled)).close(),
   ],
-  "is not applied after an earlier release has opened the store": [
+  "is not applied after an owner that cannot see it, such as a worker, has opened the store": [
     "a1 b1",
-    async ({ store, name }) => {
+    async ({ store, key, open }) => {
       await store.close();
-      const released = await import("/app/371eb1d.js");
-      await (await released.indexedDB(name).open()).close();
+      const record = localStorage.getItem(key);
+      localStorage.removeItem(key);
+      await (await open()).close();
+      localStorage.setItem(key, record);
     },
   ],
   "is not applied after a power failure has undone an earlier write": [

@@ -235,16 +235,14 @@ export function failover({ test, app, call, leads, crash }) {
     t.equal(await call(ada, "MGET", "token", "cart"), { value: ["ada", null] });
   });
 
-  for (const build of ["371eb1d", "d66b8d7", "ac7ca0e9", "7b237e98"]) {
-    test(`a tab of ${build} follows a current leader, takes over, and hands back`, async (t, name) => {
-      const first = await app(name);
-      const [old, last] = [await app(name, { build }), await app(name)];
-      let count = 0;
-      for (const pages of [[first, old, last], [old, last], [last]]) {
-        await t.until(() => leads(pages[0]), "the next tab did not take over");
-        for (const page of pages) t.equal(await call(page, "INCR", "n"), { value: ++count });
-        await pages[0].close();
-      }
-    });
-  }
+  test("a tab of 7b237e98 follows a current leader, takes over, and hands back", async (t, name) => {
+    const first = await app(name);
+    const [old, last] = [await app(name, { build: "7b237e98" }), await app(name)];
+    let count = 0;
+    for (const pages of [[first, old, last], [old, last], [last]]) {
+      await t.until(() => leads(pages[0]), "the next tab did not take over");
+      for (const page of pages) t.equal(await call(page, "INCR", "n"), { value: ++count });
+      await pages[0].close();
+    }
+  });
 }

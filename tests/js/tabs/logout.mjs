@@ -351,15 +351,6 @@ export function logout({ test, app, newApp, call, leads, clear }) {
     });
   }
 
-  test("wipe() replaces a leader of 05911d7, which cannot wipe", async (t, name) => {
-    const [old, ...pages] = [await app(name, { build: "05911d7" }), await app(name), await app(name)];
-    await signIn(t, pages);
-    t.equal(await wipe(pages[1]), { value: ["wiped"] });
-    t.equal(await leads(pages[1]), true);
-    await checkSignedOut(t, name, pages, ["wiped"]);
-    t.equal(await call(old, "GET", "token"), { value: null });
-  });
-
   test('with recover: "empty", an unreadable store is discarded and reported', async (t, name) => {
     const page = await app(name);
     await page.evaluate(async (name) => {

@@ -34,15 +34,11 @@ function bundle(contents, condition) {
 const files = {
   js: bundle('export * from "cachelet/durable-object";', "workerd"),
   "tabs.js": bundle('export * from "cachelet/tabs"; export * from "cachelet/storage/indexeddb";', "browser"),
-  ...(commit !== "05911d7" && { "deno.js": bundle('export * from "cachelet/deno";', "deno") }),
-  ...(!["05911d7", "371eb1d"].includes(commit) && {
-    "session.js": bundle('export * from "cachelet/session";', "browser"),
-    "remote.js": bundle('export * from "cachelet/remote"; export * from "cachelet/live";', "browser"),
-  }),
-  ...(!["05911d7", "371eb1d", "d66b8d7"].includes(commit) && {
-    "lock.js": bundle('export { withLock } from "cachelet/cache";', "node"),
-    "rate-limit.js": bundle('export * from "cachelet/rate-limit";', "browser"),
-  }),
+  "deno.js": bundle('export * from "cachelet/deno";', "deno"),
+  "session.js": bundle('export * from "cachelet/session";', "browser"),
+  "remote.js": bundle('export * from "cachelet/remote"; export * from "cachelet/live";', "browser"),
+  "lock.js": bundle('export { withLock } from "cachelet/cache";', "node"),
+  "rate-limit.js": bundle('export * from "cachelet/rate-limit";', "browser"),
   wasm: readFileSync(join(checkout, "dist/wasm/cachelet.wasm")),
 };
 for (const [extension, contents] of Object.entries(files))
