@@ -1,12 +1,13 @@
 // Finds and deletes the keys with a given prefix, for layers that share a database with other data.
 import { type ClientTraits, traitsOf } from "../client/backend.js";
+import { isInProcess } from "../client/require-client.js";
 import type { Cachelet, AsyncClient } from "../index.js";
 
 /** Keys per round trip. */
 const BATCH = 1000;
 
-/** Returns the async client of a database, or the given async client. The database may be of an earlier release. */
-export const asyncClientOf = (db: Cachelet | AsyncClient): AsyncClient => ("portable" in db ? db.portable() : db);
+/** Returns the async client of a database, or the given async client. */
+export const asyncClientOf = (db: Cachelet | AsyncClient): AsyncClient => (isInProcess(db) ? db.asyncClient() : db);
 
 /** The traits of a client that belongs to one user's session. */
 export interface ScopeTraits extends ClientTraits {

@@ -14,7 +14,8 @@ const REMOTE_HINT = "Pass the database or client from await open(), or from awai
 /** A mistake in the application. Code that continues without its database after other errors must rethrow it. */
 export class WrongClientError extends TypeError {}
 
-export const isInProcess = (db: unknown): boolean => typeof (db as Members)?.instance === "object";
+/** Whether `db` is the synchronous client. Only it has the engine, as `instance`. */
+export const isInProcess = (db: unknown): db is { instance: object } => typeof (db as Members)?.instance === "object";
 
 const isOwn = (db: Members): boolean => db?.[TRAITS] !== undefined || isInProcess(db);
 

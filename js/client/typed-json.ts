@@ -2,7 +2,7 @@
 import { isBytes } from "../resp/bytes.js";
 import type { Arg } from "../resp/codec.js";
 import { readText } from "../resp/text.js";
-import { requireClient } from "./require-client.js";
+import { isInProcess, requireClient } from "./require-client.js";
 
 /** A JSONPath. It can match any number of values, so results have one element for each match. */
 export type JsonPath = `$${string}`;
@@ -180,9 +180,9 @@ function createView(db: Client, isAsync: boolean): Record<keyof TypedJson, unkno
  * await json.set("user", "$", { name: "Ada", visits: 0 });
  * const [visits] = await json.numincrby("user", "$.visits", 1);
  */
-export function typedJson<D extends Client>(db: D): D extends { portable: unknown } ? TypedJson : AsyncTypedJson;
+export function typedJson<D extends Client>(db: D): D extends { instance: object } ? TypedJson : AsyncTypedJson;
 export function typedJson(db: Client): object {
   // Every function has a `call()` too.
   requireClient("typedJson", db, typeof db === "function" ? "pipeline" : "call");
-  return createView(db, !("portable" in db));
+  return createView(db, !isInProcess(db));
 }

@@ -9,7 +9,7 @@ import { readText } from "../resp/text.js";
 import { decodeValue, encodeValue } from "../serializer/readable.js";
 import type { Cachelet } from "./client.js";
 import type { AsyncClient } from "./portable.js";
-import { requireClient } from "./require-client.js";
+import { isInProcess, requireClient } from "./require-client.js";
 
 export { type AsyncTypedJson, type JsonPath, type JsonType, type TypedJson, typedJson } from "./typed-json.js";
 
@@ -156,11 +156,11 @@ const views = new WeakMap<object, object>();
  * await values.set("user", { name: "Ada", seen: new Date() }, { ex: 3600 });
  * const user = await values.get<User>("user");
  */
-export function typed<D extends Cachelet | AsyncClient>(db: D): D extends { portable: unknown } ? Typed : AsyncTyped;
+export function typed<D extends Cachelet | AsyncClient>(db: D): D extends { instance: object } ? Typed : AsyncTyped;
 export function typed(db: Cachelet | AsyncClient): object {
   let view = views.get(db);
   if (view) return view;
   requireClient("typed", db, "getex");
-  views.set(db, (view = createView(db as unknown as Client, !("portable" in db))));
+  views.set(db, (view = createView(db as unknown as Client, !isInProcess(db))));
   return view;
 }

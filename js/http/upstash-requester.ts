@@ -5,7 +5,7 @@ import { CommandTracer } from "../client/command-tracer.js";
 import { isStateful } from "../client/core/traits.js";
 import { word } from "../client/names.js";
 import type { AsyncClient } from "../client/portable.js";
-import { requireClient } from "../client/require-client.js";
+import { isInProcess, requireClient } from "../client/require-client.js";
 import { hookOf } from "../client/trace.js";
 import { SESSIONS } from "../client/tracking-access.js";
 import { ClosedError, ReplyError } from "../errors/index.js";
@@ -153,7 +153,7 @@ class Requester<B> implements UpstashRequester {
 
 function asyncClientOf<B>(given: Client<B>): AsyncClient<B> {
   requireClient("upstashRequester", given);
-  const client = (given as Partial<Cachelet<B>>).asyncClient?.() ?? (given as AsyncClient<B>);
+  const client = isInProcess(given) ? given.asyncClient() : given;
   requireClient("upstashRequester", client, SESSIONS);
   const source = client[SESSIONS]()?.source;
   if (source && !source.resp2)

@@ -1,9 +1,7 @@
 // A subscribable store with the current value of one key. The base class in store.ts watches the key, and calls read()
 // whenever it may have changed.
-//
-// Only a synchronous client has a `portable()` method, so that is how this file recognizes one.
 import { type KeySource, traitsOf } from "../client/backend.js";
-import { requireClient } from "../client/require-client.js";
+import { isInProcess, requireClient } from "../client/require-client.js";
 import { checkOptions } from "../errors/options.js";
 import type { AsyncClient, Cachelet } from "../index.js";
 import { withStallTimeout } from "../timing/stalls.js";
@@ -45,7 +43,7 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
     this.#db = db;
     this.#key = key;
     this.#source = traitsOf(db).keySource;
-    this.#needsFirstRead = "portable" in db;
+    this.#needsFirstRead = isInProcess(db);
   }
 
   /** Whether a component should stay mounted despite an error. For a page, being offline or signed out is normal. */
@@ -67,7 +65,7 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
 
   protected override stopped(): void {
     this.hasValue = false;
-    this.#needsFirstRead = "portable" in this.#db;
+    this.#needsFirstRead = isInProcess(this.#db);
   }
 
   protected read(): Promise<void> | undefined {
@@ -99,7 +97,7 @@ export class KeyStore<D extends Cachelet | AsyncClient, T> extends BaseStore<Awa
         };
         return this.#source.read(key, work, onExpired).then(({ data, isStale }) => succeed(data, isStale), fail);
       }
-      const result = this.reader ? read() : "portable" in db ? db.get(key) : getBatched(db, key);
+      const result = this.reader ? read() : isInProcess(db) ? db.get(key) : getBatched(db, key);
       if (isPending(result)) return Promise.resolve(result).then(succeed, fail);
       succeed(result);
     } catch (error) {
