@@ -20,11 +20,7 @@ export async function loadEngine(): Promise<WebAssembly.Module> {
   return engineModule();
 }
 
-/**
- * @deprecated Use {@link loadEngine}, which is the same on every platform. This function is synchronous here, and
- * missing in Workers.
- */
-export function engineModule(): WebAssembly.Module {
+function engineModule(): WebAssembly.Module {
   try {
     return (compiled ??= new WebAssembly.Module(engineBytes()));
   } catch (error) {

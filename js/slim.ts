@@ -15,8 +15,6 @@ interface Views<B> {
   binary(): Cachelet<Uint8Array>;
   client(): Cachelet<B>;
   asyncClient(): AsyncClient<B>;
-  /** @deprecated Use `asyncClient`. */
-  portable(): AsyncClient<B>;
   pipeline(): Pipeline<B> & Without;
   multi(): Multi<B> & Without;
 }
@@ -34,8 +32,3 @@ export const Cachelet: typeof Client = Client;
 /** The async client. See `AsyncClient` in `cachelet`. */
 export type AsyncClient<B = string> = Without & AsyncViews<B> & PromisingClient<B>;
 export const AsyncClient: typeof PromisingClient = PromisingClient;
-
-/** @deprecated Use `AsyncClient`. */
-export type Portable<B = string> = AsyncClient<B>;
-/** @deprecated Use `AsyncClient`. */
-export const Portable: typeof AsyncClient = AsyncClient;

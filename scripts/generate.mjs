@@ -153,9 +153,6 @@ ${plain.map((one) => entry(one, false)).join("\n")}
 export interface Waiting<B = string> {
 ${waiting.map((one) => entry(one, true)).join("\n")}
 }
-
-/** The methods that take a script or function, its keys and its arguments. */
-export type ScriptMethod = ${methods.filter(({ shape }) => shape === ". # *").flatMap(({ method, wire }) => [method, earlier(wire) ?? []].flat()).map((name) => `"${name}"`).join(" | ")};
 ${methods.filter(({ options }) => options).map(optionsOf).join("")}
 /** A line per command: its name (behind a ! when it answers bytes), and how its arguments are laid out where that is more than one after another. */
 export const COMMANDS = \`${table(plain)}\`;
@@ -275,23 +272,13 @@ ${groups(gathers)}};
 }
 
 function optionsOf({ optionsName, options, wire }) {
-  const old = earlier(wire);
-  const alias = old ? `\n/** @deprecated Use {@link ${optionsName}}. */\nexport type ${old[0].toUpperCase()}${old.slice(1)}Options = ${optionsName};\n` : "";
-  return `\n/** Options of ${wire}. */\nexport type ${optionsName} = ${options};\n${alias}`;
+  return `\n/** Options of ${wire}. */\nexport type ${optionsName} = ${options};\n`;
 }
 
 function entry({ name, shape, method, summary, wire, cost, signatures }, isWaiting) {
   const about = [summary.replaceAll("*/", "*\\/").replace(/\.?$/, "."), cost ? `${cost.replace(/\.?$/, ".")}` : "", `\`${wire}\``].filter(Boolean).join(" ");
   const text = signatures.length === 1 ? signatures[0] : `[\n${signatures.map((one) => `    ${one},\n`).join("")}  ]`;
-  const old = earlier(wire);
-  const alias = old ? `\n  /** @deprecated Use {@link ${method}}. */\n  ${old}: ${isWaiting ? "Waiting" : "Commands"}<B>["${method}"];` : "";
-  return `  /**\n   * ${about}\n   * @example ${methodExample({ name, method, shape }, isWaiting)}\n   */\n  ${method}: ${text};${alias}`;
-}
-
-/** The name with an underscore that a method had at first. */
-function earlier(wire) {
-  const old = wire.toLowerCase();
-  return old.includes("_") && !old.includes(" ") ? old : undefined;
+  return `  /**\n   * ${about}\n   * @example ${methodExample({ name, method, shape }, isWaiting)}\n   */\n  ${method}: ${text};`;
 }
 
 function method(command) {

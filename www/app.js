@@ -1,8 +1,8 @@
 // The playground's entry point. It connects the lessons, consoles and views to a simulated server that runs in this
 // page.
 import { render } from "lit-html";
-import { openWith } from "../dist/index.js";
-import { engineModule } from "../dist/platform/browser.js";
+import { openWith } from "../dist/client/open.js";
+import { loadEngine } from "../dist/platform/browser.js";
 import { CodeTab } from "./code/tab.js";
 import { Console } from "./console/console.js";
 import { Demo } from "./home/demo.js";
@@ -484,7 +484,7 @@ class App {
   }
 }
 
-const engine = engineModule(new URL(ENGINE, import.meta.url)).then((module) => (options) => openWith(module, options));
+const engine = loadEngine(new URL(ENGINE, import.meta.url)).then((module) => (options) => openWith(module, options));
 // If a lesson is needed at once, it downloads beside the engine. load() reports any failure.
 if (framed ? framed.get("lesson") : showPage(all, done)) fetchLessons().catch(() => {});
 const followEarly = () => showPage(all, done);

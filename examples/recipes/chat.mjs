@@ -6,10 +6,11 @@ import { retryUntilAborted } from "./retry.mjs";
 /**
  * @param {import("cachelet").AsyncClient} db
  * @param {string} [name]
- * @param {{ maxLength?: number, kept?: number }} [options]
- *   `kept` is a deprecated alias of `maxLength`.
+ * @param {{ maxLength?: number }} [options]
  */
-export function chatRoom(db, name = "lobby", { kept = 1000, maxLength = kept } = {}) {
+export function chatRoom(db, name = "lobby", { maxLength = 1000, ...unknown } = {}) {
+  for (const option in unknown)
+    throw new TypeError(`chatRoom() has no option "${option}". Its only option is maxLength`);
   const key = `chat:${name}`;
   const parse = (/** @type {[string, string[]][]} */ entries) =>
     entries.map(([id, [, from, , text]]) => ({ id, from, text, at: new Date(Number(id.split("-")[0])) }));

@@ -12,10 +12,12 @@ const RELEASE = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end retu
 
 /**
  * @param {import("cachelet").AsyncClient[]} databases An odd number of databases, each on its own machine.
- * @param {{ ttl?: number, prefix?: string, timeout?: number, patience?: number }} [options]
- *   `timeout` limits the wait for each reply, in milliseconds. `patience` is its deprecated alias.
+ * @param {{ ttl?: number, prefix?: string, timeout?: number }} [options]
+ *   `timeout` limits the wait for each reply, in milliseconds.
  */
-export function redlock(databases, { ttl = 10_000, prefix = "redlock:", patience = 500, timeout = patience } = {}) {
+export function redlock(databases, { ttl = 10_000, prefix = "redlock:", timeout = 500, ...unknown } = {}) {
+  for (const option in unknown)
+    throw new TypeError(`redlock() has no option "${option}". Its options are ttl, prefix, timeout`);
   const majority = Math.floor(databases.length / 2) + 1;
   const [take, raise, release] = [TAKE, RAISE, RELEASE].map((text) =>
     databases.map((db) => db.script(text, { keys: 2 })),

@@ -5,10 +5,11 @@ import { retryUntilAborted } from "./retry.mjs";
 
 /**
  * @param {import("cachelet").AsyncClient} db
- * @param {{ name?: string, visibilityTimeout?: number, patience?: number }} [options]
- *   `patience` is a deprecated alias of `visibilityTimeout`.
+ * @param {{ name?: string, visibilityTimeout?: number }} [options]
  */
-export function workQueue(db, { name = "jobs", patience = 60_000, visibilityTimeout = patience } = {}) {
+export function workQueue(db, { name = "jobs", visibilityTimeout = 60_000, ...unknown } = {}) {
+  for (const option in unknown)
+    throw new TypeError(`workQueue() has no option "${option}". Its options are name, visibilityTimeout`);
   return {
     /** Adds a job and returns its ID. After an InterruptedError, the job may have been added. */
     add: (/** @type {unknown} */ job) => db.xadd(name, "*", { job: JSON.stringify(job) }),

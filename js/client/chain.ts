@@ -4,32 +4,21 @@ import { blockingCommands, hasBlockingForm, isTransfer } from "./blocking.js";
 import { rethrow, withCallerStack } from "./caller-stack.js";
 import { ReplyError } from "../errors/index.js";
 import { isOversized, thrownFor } from "../errors/oversized.js";
-import { COMMANDS, type Commands, type ScriptMethod, type Waiting } from "../generated/commands.js";
-import type { Integer, Many } from "../engine/types.js";
+import { COMMANDS, type Commands, type Waiting } from "../generated/commands.js";
 import type { Arg, Reply } from "../resp/codec.js";
 import { keyCountOf, type ScriptArgs, type ScriptOptions } from "./script.js";
 
 /** The commands as methods that return their reply. */
-export type Sync<C> = { [K in keyof C]: ForScripts<K, Reply> & Direct<C[K]> };
+export type Sync<C> = { [K in keyof C]: Direct<C[K]> };
 type Direct<F> = F extends readonly [infer First, ...infer Rest] ? Direct<First> & Direct<Rest> : F extends (...args: infer A) => infer R ? WithFields<A, R> & F : unknown;
 
 /** The commands as methods that promise their reply. */
-export type Promised<C> = { [K in keyof C]: ForScripts<K, Promise<Reply>> & Promising<C[K]> };
+export type Promised<C> = { [K in keyof C]: Promising<C[K]> };
 type Promising<F> = F extends readonly [infer First, ...infer Rest]
   ? Promising<First> & Promising<Rest>
   : F extends (...args: infer A) => infer R
     ? WithFields<A, Promise<R>> & ((...args: A) => Promise<R>)
     : unknown;
-
-/** Extra overloads for `eval` and the like. They are added here because `infer` would erase a deprecation in `Commands`. */
-type ForScripts<Name, R> = Name extends ScriptMethod ? ScriptOverloads<R> : unknown;
-
-interface ScriptOverloads<R> {
-  // This one comes first so that `any` does not match the deprecated one.
-  (script: Arg, keys: readonly Arg[], ...args: Many[]): R;
-  /** @deprecated The number is taken as the name of a key, not as the number of keys. Pass an array: `eval(script, ["key"], "arg")`. */
-  (script: Arg, keys: Integer, ...args: Many[]): R;
-}
 
 /**
  * An extra overload for a signature that takes a record, such as `hset`. An interface has no index signature, so it is not assignable to
@@ -86,7 +75,7 @@ export interface Chain<in out B, in out K extends ChainKind, in out T extends un
 }
 
 // The variances above are given because finding them out costs compilers seconds.
-type Steps<B, K extends ChainKind, T extends unknown[]> = { [Name in keyof Commands<B> as Exclude<Name, keyof Waiting>]: ForScripts<Name, Chain<B, K, [...T, Reply]>> & Step<Commands<B>[Name], B, K, T> } & {
+type Steps<B, K extends ChainKind, T extends unknown[]> = { [Name in keyof Commands<B> as Exclude<Name, keyof Waiting>]: Step<Commands<B>[Name], B, K, T> } & {
   [Name in keyof Waiting<B>]: K["promised"] extends true ? Step<Waiting<B>[Name], B, K, T> : Name extends keyof Commands<B> ? Step<Commands<B>[Name], B, K, T> : never;
 };
 
@@ -181,11 +170,7 @@ export function chain<B, K extends ChainKind>(isBinary: boolean, run: Runner, is
 /** Gives `prototype` a method for each command, which does with it what `make` says. */
 export function install(prototype: object, commands: readonly Command[], make: (command: Command, place: number) => (...args: never[]) => unknown): void {
   commands.forEach((command, place) => {
-    const method = { value: make(command, place), writable: true, configurable: true };
-    Object.defineProperty(prototype, command.method, method);
-    // Names such as sort_ro, which these methods had at first.
-    const [word] = command.words;
-    if (word!.includes("_")) Object.defineProperty(prototype, word!.toLowerCase(), method);
+    Object.defineProperty(prototype, command.method, { value: make(command, place), writable: true, configurable: true });
   });
 }
 

@@ -149,11 +149,6 @@ export class Cachelet<B = string> {
     return this.#asyncClient!;
   }
 
-  /** @deprecated Use {@link asyncClient}. */
-  portable(): AsyncClient<B> {
-    return this.asyncClient();
-  }
-
   /** Makes a function of a script in Lua. */
   script<const K extends number = 0>(source: string, options: ScriptOptions<K> = {}): Script<K> {
     const keys = keyCountOf(options);

@@ -35,8 +35,6 @@ export interface SubscribeOptions {
   signal?: AbortSignal;
   /** Called once subscribed, and after each resubscription (after a reconnection or a change of leader tab). Messages published in between are lost. */
   onSubscribe?: () => void;
-  /** @deprecated Use {@link onSubscribe}. */
-  begun?: () => void;
 }
 
 /** A subscription ended because its messages were not taken in time: more of them waited than its limit allows. */
@@ -121,7 +119,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     if (listener && typeof listener !== "function") {
       throw new TypeError(`${method}() expects a function as its second argument. Pass several names as an array: ${method}(["a", "b"], listener, options)`);
     }
-    checkOptions(method, options, { limit: 1, signal: 1, onSubscribe: 1, begun: 1 });
+    checkOptions(method, options, { limit: 1, signal: 1, onSubscribe: 1 });
     const names = Array.isArray(channels) ? (channels as readonly Arg[]) : [channels as Arg];
     if (!names.every(isValue)) throw new TypeError(`${method}() expects a name or an array of names as its first argument`);
     this.#siblings = siblings;
@@ -129,7 +127,7 @@ export class Subscription<B = string> implements AsyncIterableIterator<Message<B
     this.#limit = toBytes("limit", options.limit ?? LIMIT);
     this.#listener = listener;
     this.#signal = options.signal;
-    const onSubscribe = options.onSubscribe ?? options.begun;
+    const { onSubscribe } = options;
     if (onSubscribe && typeof onSubscribe !== "function") throw new TypeError(`${method}() expects a function for onSubscribe`);
     const subscriber: Subscriber = {
       push: (items, size) => this.#take(items, size),

@@ -233,11 +233,6 @@ export class Instance {
     return this.door.figures();
   }
 
-  /** @deprecated Use {@link stats}. */
-  figures(): Stats {
-    return this.stats();
-  }
-
   /** Ends every session and frees the engine. */
   close(): void {
     if (!this.#closed) this.#abandon();

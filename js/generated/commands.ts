@@ -99,8 +99,6 @@ export interface Commands<B = string> {
    * @example db.bitfieldRo("a", "GET", "u4", 4);
    */
   bitfieldRo: (key: Arg, ...operations: Many[]) => number[];
-  /** @deprecated Use {@link bitfieldRo}. */
-  bitfield_ro: Commands<B>["bitfieldRo"];
   /**
    * Combines strings bit by bit, stores the result in a key and returns its length in bytes. O(N) for N bytes in all strings. `BITOP`
    * @example db.bitop("XOR", "c", "a", "b");
@@ -463,8 +461,6 @@ export interface Commands<B = string> {
    * @example db.evalRo("return redis.call('GET', KEYS[1])", ["stock"]);
    */
   evalRo: (script: Arg, keys: Many, ...args: Many[]) => Reply;
-  /** @deprecated Use {@link evalRo}. */
-  eval_ro: Commands<B>["evalRo"];
   /**
    * Runs a cached script by its SHA-1 hash. Depends on the script that is executed. `EVALSHA`
    * @example db.evalsha("e0e1f9fabfc9d4800c877a703b823ac0578ff8db", []);
@@ -475,8 +471,6 @@ export interface Commands<B = string> {
    * @example db.evalshaRo("e0e1f9fabfc9d4800c877a703b823ac0578ff8db", []);
    */
   evalshaRo: (sha1: Arg, keys: Many, ...args: Many[]) => Reply;
-  /** @deprecated Use {@link evalshaRo}. */
-  evalsha_ro: Commands<B>["evalshaRo"];
   /**
    * Counts how many of the named keys exist; a key named twice counts twice. O(N) for N keys. `EXISTS`
    * @example db.exists("a", "a", "b");
@@ -512,8 +506,6 @@ export interface Commands<B = string> {
    * @example db.fcallRo("peek", ["stock"]);
    */
   fcallRo: (function_: Arg, keys: Many, ...args: Many[]) => Reply;
-  /** @deprecated Use {@link fcallRo}. */
-  fcall_ro: Commands<B>["fcallRo"];
   /**
    * Deletes all keys of all databases. O(N) for N keys in all databases. `FLUSHALL`
    * @example db.flushall();
@@ -597,8 +589,6 @@ export interface Commands<B = string> {
    * @example db.georadiusRo("towns", 15, 37, 200, "km");
    */
   georadiusRo: (key: Arg, longitude: Double, latitude: Double, radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">, options?: GeoradiusRoOptions) => Reply[];
-  /** @deprecated Use {@link georadiusRo}. */
-  georadius_ro: Commands<B>["georadiusRo"];
   /**
    * Returns or stores the members within a distance of a member. O(N + log M) for N members in the square around the circle, M in all. `GEORADIUSBYMEMBER`
    * @example db.georadiusbymember("towns", "Palermo", 200, "km");
@@ -609,8 +599,6 @@ export interface Commands<B = string> {
    * @example db.georadiusbymemberRo("towns", "Palermo", 10, "km");
    */
   georadiusbymemberRo: (key: Arg, member: Arg, radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">, options?: GeoradiusbymemberRoOptions) => Reply[];
-  /** @deprecated Use {@link georadiusbymemberRo}. */
-  georadiusbymember_ro: Commands<B>["georadiusbymemberRo"];
   /**
    * Returns the members in a circle or a box around a member or a position, or in a polygon. O(N + log M) for N members in the square around the area, M in all. `GEOSEARCH`
    * @example db.geosearch("towns", { fromlonlat: [15, 37], byradius: [200, "km"], asc: true, withdist: true });
@@ -1481,8 +1469,6 @@ export interface Commands<B = string> {
    * @example db.sortRo("l", { alpha: true });
    */
   sortRo: (key: Arg, options?: SortRoOptions) => (B | null)[];
-  /** @deprecated Use {@link sortRo}. */
-  sort_ro: Commands<B>["sortRo"];
   /**
    * Removes and returns random members of a set. O(1); with a count O(N) for N members popped. `SPOP`
    * @example db.spop("s");
@@ -1994,9 +1980,6 @@ export interface Waiting<B = string> {
   xreadgroup: (group: Arg, consumer: Arg, streams: Readonly<Record<string, Arg>> | readonly { key: Arg; id: Arg }[], options?: XreadgroupOptions & { block?: Integer } & WaitOptions) => Record<string, [B, B[] | null][]> | null;
 }
 
-/** The methods that take a script or function, its keys and its arguments. */
-export type ScriptMethod = "eval" | "evalRo" | "eval_ro" | "evalsha" | "evalshaRo" | "evalsha_ro" | "fcall" | "fcallRo" | "fcall_ro";
-
 /** Options of BGSAVE. */
 export type BgsaveOptions = { schedule?: boolean };
 
@@ -2078,17 +2061,11 @@ export type GeoradiusOptions = { withcoord?: boolean; withdist?: boolean; withha
 /** Options of GEORADIUS_RO. */
 export type GeoradiusRoOptions = { withcoord?: boolean; withdist?: boolean; withhash?: boolean; count?: Integer; any?: boolean } & OneOf<{ asc: boolean; desc: boolean }>;
 
-/** @deprecated Use {@link GeoradiusRoOptions}. */
-export type Georadius_roOptions = GeoradiusRoOptions;
-
 /** Options of GEORADIUSBYMEMBER. */
 export type GeoradiusbymemberOptions = { withcoord?: boolean; withdist?: boolean; withhash?: boolean; count?: Integer; any?: boolean } & OneOf<{ asc: boolean; desc: boolean }> & OneOf<{ store: Arg; storedist: Arg }>;
 
 /** Options of GEORADIUSBYMEMBER_RO. */
 export type GeoradiusbymemberRoOptions = { withcoord?: boolean; withdist?: boolean; withhash?: boolean; count?: Integer; any?: boolean } & OneOf<{ asc: boolean; desc: boolean }>;
-
-/** @deprecated Use {@link GeoradiusbymemberRoOptions}. */
-export type Georadiusbymember_roOptions = GeoradiusbymemberRoOptions;
 
 /** Options of GEOSEARCH. */
 export type GeosearchOptions = { count?: Integer; any?: boolean; withcoord?: boolean; withdist?: boolean; withhash?: boolean } & ((ExactlyOne<{ frommember: Arg; fromlonlat: readonly [longitude: Double, latitude: Double] }> & ExactlyOne<{ byradius: readonly [radius: Double, unit: Word<"M" | "KM" | "FT" | "MI">]; bybox: readonly [width: Double, height: Double, unit: Word<"M" | "KM" | "FT" | "MI">] }> & { bypolygon?: never }) | { bypolygon: readonly [vertices: Integer, ...coordinates: Double[]]; frommember?: never; fromlonlat?: never; byradius?: never; bybox?: never }) & OneOf<{ asc: boolean; desc: boolean }>;
@@ -2173,9 +2150,6 @@ export type SortOptions = { by?: Arg; limit?: readonly [offset: Integer, count: 
 
 /** Options of SORT_RO. */
 export type SortRoOptions = { by?: Arg; limit?: readonly [offset: Integer, count: Integer]; get?: Arg | readonly Arg[]; alpha?: boolean } & OneOf<{ asc: boolean; desc: boolean }>;
-
-/** @deprecated Use {@link SortRoOptions}. */
-export type Sort_roOptions = SortRoOptions;
 
 /** Options of SSCAN. */
 export type SscanOptions = { match?: Arg; count?: Integer };

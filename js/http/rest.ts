@@ -11,16 +11,6 @@ import { type Answer, bodyOf, type Call } from "./request.js";
 import { type Revoke, Router } from "./router.js";
 
 export type { Answer, Call } from "./request.js";
-export {
-  /** @deprecated {@link restHandler} reads requests by itself. */
-  bodyOf,
-  /** @deprecated {@link restHandler} reads requests by itself. */
-  queryOf,
-  /** @deprecated {@link restHandler} reads requests by itself. */
-  tokenOf,
-  /** @deprecated {@link restHandler} refuses what is too long by itself. */
-  tooLong,
-} from "./request.js";
 export { revokeTokens } from "./scoped/revocation.js";
 export type { ScopeEntry } from "./scoped/scope.js";
 export { createToken, type TokenOptions } from "./scoped/token.js";

@@ -7,9 +7,6 @@ import { flushedWhenHidden } from "./hidden.js";
 export * from "../index.js";
 export { loadEngine };
 
-/** @deprecated {@link loadEngine} is the same on every platform; this is missing in Workers. */
-export const engineModule = loadEngine;
-
 const kept = (db: Cachelet, options: OpenOptions) => (options.storage && typeof document !== "undefined" ? flushedWhenHidden(db) : db);
 
 /** Opens a database, without waiting: once the engine is there, which {@link loadEngine} and {@link open} wait for. */

@@ -2,7 +2,3 @@
 // export the same names, but browsers load the engine asynchronously, and accept a URL for it.
 export * from "./node.js";
 export declare function loadEngine(source?: string | URL): Promise<WebAssembly.Module>;
-/** @deprecated Use {@link loadEngine}, which is the same on every platform. */
-export declare function engineModule(): WebAssembly.Module;
-/** @deprecated Use {@link loadEngine}, which is the same on every platform. */
-export declare function engineModule(source: string | URL): Promise<WebAssembly.Module>;

@@ -38,9 +38,6 @@ export async function loadEngine(): Promise<WebAssembly.Module> {
   return (compiled ??= new WebAssembly.Module(Deno.readFileSync(url())));
 }
 
-/** @deprecated {@link loadEngine} is the same on every platform; this is missing in Workers. */
-export const engineModule = loadEngine;
-
 const ending: Ending = {
   // What nobody catches ends the program without an unload.
   atExit: (end) => ["unload", "error", "unhandledrejection"].forEach((event) => globalThis.addEventListener(event, end)),

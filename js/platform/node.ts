@@ -57,8 +57,7 @@ export async function loadEngine(): Promise<WebAssembly.Module> {
   return engineModule();
 }
 
-/** @deprecated {@link loadEngine} is the same on every platform; this answers without a promise here, and is missing in Workers. */
-export function engineModule(): WebAssembly.Module {
+function engineModule(): WebAssembly.Module {
   compiled ??= new WebAssembly.Module(engineFile());
   return compiled;
 }

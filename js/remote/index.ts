@@ -30,8 +30,6 @@ export async function connect(url: string, options: RemoteOptions = {}): Promise
   checkOptions("connect", options, {
     cacheSize: 1,
     cacheBytes: 1,
-    kept: 1,
-    keptBytes: 1,
     dial: 1,
     token: 1,
     offline: 1,

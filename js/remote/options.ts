@@ -11,10 +11,6 @@ export interface RemoteOptions extends ConnectionOptions, CacheLimitOptions {
    * server's invalidation has arrived. Default: 0, which means no cache, or 10,000 if `cacheBytes` is set.
    */
   cacheSize?: number;
-  /** @deprecated Use {@link cacheSize}. */
-  kept?: number;
-  /** @deprecated Use {@link cacheBytes}. */
-  keptBytes?: number;
   /** Opens the connections for a `redis://` or `rediss://` URL. Default: the platform's TCP sockets. */
   dial?: Dial;
   /**

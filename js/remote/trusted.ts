@@ -25,9 +25,9 @@ async function locate(url: string, options: RemoteOptions, firstToken?: string):
 
 /** Implements `connect()`. If `options.token` is a function, `firstToken` is the result of its first call. */
 export async function connectTrusted(url: string, options: RemoteOptions, firstToken?: string): Promise<AsyncClient> {
-  const cacheBytes = options.cacheBytes ?? options.keptBytes;
+  const { cacheBytes } = options;
   // A cached reply is stale until its invalidation arrives, so there is no cache unless one of its limits is given.
-  const cacheSize = options.cacheSize ?? options.kept ?? (cacheBytes === undefined ? 0 : undefined);
+  const cacheSize = options.cacheSize ?? (cacheBytes === undefined ? 0 : undefined);
   const limits = cacheLimits(cacheSize, cacheBytes);
   const [endpoint, database] = await locate(url, options, firstToken);
   // Until the server has answered once, a failed attempt is reported rather than repeated.

@@ -98,8 +98,6 @@ export interface Store {
   readonly eventual: boolean;
   /** Milliseconds after which a pending write counts as failed, because the request that started it may have ended. */
   readonly writeTimeout?: number;
-  /** @deprecated Use {@link writeTimeout}. */
-  readonly patience?: number;
 
   /** @internal Present if the store supports `maxstorage`. */
   readonly values?: ValueStore;

@@ -43,8 +43,6 @@ export interface WorkersKVOptions {
    * caches a miss for a minute. After that the database starts empty and reports it in `db.recovered`.
    */
   propagationTimeout?: Duration;
-  /** @deprecated Use {@link propagationTimeout}. */
-  patience?: Duration;
   /** Timeout for a KV operation. Default: `"30s"`. */
   timeout?: Duration;
 }
@@ -54,8 +52,8 @@ export interface WorkersKVOptions {
  * it that one does. A write's operations on different names are done side by side, in no order.
  */
 export function workersKV(namespace: KVNamespaceLike, options: WorkersKVOptions = {}): Storage {
-  checkOptions("workersKV", options, { prefix: 1, propagationTimeout: 1, patience: 1, timeout: 1 });
-  const { prefix = "cachelet/", patience = PROPAGATION_TIMEOUT_MS, propagationTimeout = patience, timeout = REQUEST_TIMEOUT_MS } = options;
+  checkOptions("workersKV", options, { prefix: 1, propagationTimeout: 1, timeout: 1 });
+  const { prefix = "cachelet/", propagationTimeout = PROPAGATION_TIMEOUT_MS, timeout = REQUEST_TIMEOUT_MS } = options;
   const description = `Workers KV "${prefix}"`;
   const propagationMs = toMilliseconds(propagationTimeout, "propagationTimeout");
   const timeoutMs = toMilliseconds(timeout, "timeout");
@@ -86,7 +84,6 @@ class KVStore implements Store {
   readonly #namespace: KVNamespaceLike;
   readonly #prefix: string;
   readonly writeTimeout: number;
-  readonly patience: number;
   readonly #visible: number;
   /** When objects that are late are given up. */
   #lateUntil = 0;
@@ -94,7 +91,7 @@ class KVStore implements Store {
   #isClosed = false;
 
   constructor(namespace: KVNamespaceLike, prefix: string, description: string, visible: number, timeout: number) {
-    this.writeTimeout = this.patience = timeout;
+    this.writeTimeout = timeout;
     this.#visible = visible;
     this.#namespace = namespace;
     this.#prefix = prefix;

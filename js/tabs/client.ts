@@ -45,8 +45,6 @@ export type Shared = AsyncClient & {
    * location.assign("/sign-in");
    */
   wipe(): Promise<void>;
-  /** @deprecated Use `isLeader`. */
-  readonly isLeading: boolean;
 };
 
 /** @internal With a function that downloads the code, it resolves as soon as there is a preview of the store. */
@@ -115,10 +113,8 @@ export async function openClient(
   }
   executor?.session.connect();
   if ((isLazy || !module) && !member.isLeader) preload(loadEngine, page.signal);
-  const isLeader = { get: () => member.isLeader };
   return Object.defineProperties(new Client(backend), {
-    isLeader,
-    isLeading: isLeader,
+    isLeader: { get: () => member.isLeader },
     wipe: { value: () => clearing.wipe() },
   }) as Shared;
 }

@@ -49,26 +49,6 @@ function entryPoints() {
 }
 
 /**
- * TypeDoc ignores a deprecation inside `export { … }`.
- * @param {any} context
- * @param {any} typedoc
- */
-function markDeprecatedExports(context, { Comment, CommentTag }) {
-  const checker = context.programs[0].getTypeChecker();
-  for (const module of context.project.children) {
-    for (const symbol of checker.getExportsOfModule(context.getSymbolFromReflection(module))) {
-      const tag = symbol.getJsDocTags().find((/** @type {any} */ { name }) => name === "deprecated");
-      const declaration = module.getChildByName([symbol.name]);
-      if (!tag || !declaration || declaration.isDeprecated()) continue;
-      const text = (tag.text ?? []).map((/** @type {any} */ part) => part.text).join("");
-      const documented = declaration.signatures?.[0] ?? declaration;
-      documented.comment ??= new Comment();
-      documented.comment.blockTags.push(new CommentTag("@deprecated", [{ kind: "text", text }]));
-    }
-  }
-}
-
-/**
  * Every kind of client inherits hundreds of commands, which would hide its own members. It links to them instead.
  * @param {any} project
  * @param {any} typedoc
@@ -118,7 +98,7 @@ function frontPage(project, { ReflectionKind }) {
     const exports = module.children ?? [];
     const functions = exports
       .map((each) => each.tryGetTargetReflectionDeep?.() ?? each)
-      .filter((each) => each.kindOf(ReflectionKind.Function) && !each.isDeprecated());
+      .filter((each) => each.kindOf(ReflectionKind.Function));
     const names = new Set(functions.map(({ name }) => `\`${name}\``));
     return `| [${module.name}](${module.name}/index.md) | ${[...names].join(", ")} |`;
   });
@@ -180,7 +160,6 @@ export async function writeApi(folder) {
   };
   const app = await Application.bootstrapWithPlugins(options, [new TSConfigReader()]);
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, (/** @type {any} */ context) => {
-    markDeprecatedExports(context, typedoc);
     removeInheritedCommands(context.project, typedoc);
   });
   // The option `entryPoints` takes globs, which fail in a checkout whose path has parentheses.

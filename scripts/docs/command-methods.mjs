@@ -19,7 +19,7 @@ import { Advice, root } from "../shell.mjs";
  * @property {{ text: string, isAsyncOnly: boolean }[]} signatures Each is written as in an interface.
  * @property {Options} options
  * @property {Set<string>} examples
- * @property {{ name: string, owner: string, isDeprecated: boolean }[]} members Its names in `Commands` and `Waiting`.
+ * @property {string[]} owners The interfaces that declare it: `Commands`, `Waiting` or both.
  */
 
 const DECLARATIONS = ["generated/commands", "engine/types", "resp/codec"];
@@ -69,13 +69,11 @@ export class Declarations {
     const methods = new Map();
     for (const owner of ["Commands", "Waiting"]) {
       for (const member of this.#find(owner).members) {
-        // A deprecated name follows its method, and has the type `Commands<B>["method"]`.
-        const isDeprecated = this.#ts.isIndexedAccessTypeNode(member.type);
-        const name = isDeprecated ? member.type.indexType.literal.text : member.name.text;
+        const name = member.name.text;
         const method = methods.get(name) ?? this.#emptyMethod(member, commands);
         methods.set(name, method);
-        method.members.push({ name: member.name.text, owner, isDeprecated });
-        if (!isDeprecated) this.#addOverloads(method, member, owner === "Waiting");
+        method.owners.push(owner);
+        this.#addOverloads(method, member, owner === "Waiting");
       }
     }
     return [...methods.values()].sort((a, b) => a.name.localeCompare(b.name, "en"));
@@ -114,7 +112,7 @@ export class Declarations {
       signatures: [],
       options: { types: new Map(), rules: new Set() },
       examples: new Set(),
-      members: [],
+      owners: [],
     };
   }
 

@@ -65,10 +65,9 @@ function optionsBlocks({ options: { types, rules }, syntax }) {
 
 /** @param {Method} method */
 async function methodSection(method) {
-  const deprecated = new Set(method.members.filter(({ isDeprecated }) => isDeprecated).map(({ name }) => name));
   return [
     `## ${method.name}`,
-    [escapeProse(method.description), ...[...deprecated].map((name) => `\`${name}\` is a deprecated alias.`)].join(" "),
+    escapeProse(method.description),
     await signatureBlock(method),
     ...optionsBlocks(method),
     fenced([...method.examples].join("\n")),
@@ -96,14 +95,9 @@ ${(await Promise.all(methods.map(methodSection))).join("\n\n")}
  */
 function memberIndex(owner, groups) {
   const rows = [...groups].flatMap(([group, methods]) => {
-    const links = methods.flatMap((method) =>
-      method.members
-        .filter((member) => member.owner === owner)
-        .map(({ name, isDeprecated }) => {
-          const link = `<a id="${name.toLowerCase()}" href="${addressOf(method, "html")}">${name}</a>`;
-          return isDeprecated ? `<s>${link}</s>` : link;
-        }),
-    );
+    const links = methods
+      .filter(({ owners }) => owners.includes(owner))
+      .map((method) => `<a id="${method.name.toLowerCase()}" href="${addressOf(method, "html")}">${method.name}</a>`);
     return links.length === 0 ? [] : [`| [${group}](../../commands/${fileOf(group)}.md) | ${links.join(", ")} |`];
   });
   return ["<FollowAnchor />", "", "| Group | Methods |", "| --- | --- |", ...rows].join("\n");

@@ -41,7 +41,7 @@ const SEQUENTIAL = { order: Int32Array.from({ length: 1 << 17 }, (_, i) => i % K
 
 /** The operations of one cache, as functions of a key and a value. */
 function cacheletOperations(db) {
-  const client = db.portable();
+  const client = db.asyncClient();
   return {
     set: (key, value) => db.set(key, value),
     setWithTtl: (key, value) => db.set(key, value, { ex: TTL_SECONDS }),

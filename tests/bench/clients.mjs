@@ -34,8 +34,8 @@ async function clientsOf(dist, url) {
   // The directory had another name in earlier releases.
   const { openCluster } = await load(existsSync(join(dist, "threads")) ? "threads/node.js" : "cluster/node.js");
   return {
-    "in process": (await open()).portable(),
-    remote: await connect(url, { kept: 0 }),
+    "in process": (await open()).asyncClient(),
+    remote: await connect(url),
     threads: await openCluster({ workers: 2 }),
   };
 }

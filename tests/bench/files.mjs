@@ -92,7 +92,7 @@ export async function run() {
       figures.theirLoad.push(await theirLoad(dir, KEYS));
       const db = openSync();
       figures.load.push(timed(() => importRdbSync(db, pieces(file))));
-      if (db.instance.figures().keys !== KEYS) throw new Error("not all was read");
+      if (db.instance.stats().keys !== KEYS) throw new Error("not all was read");
       figures.save.push(timed(() => write(written, db)));
       await db.close();
     }

@@ -78,7 +78,7 @@ export async function run() {
   const at = Date.now() + 4000;
   fill(db, KEYS / 2, KEYS / 2, { pxat: at });
   while (Date.now() <= at) await sleep(20);
-  const expired = ticks(db, () => db.instance.figures().keys <= KEYS / 2);
+  const expired = ticks(db, () => db.instance.stats().keys <= KEYS / 2);
   add(`${KEYS / 2} keys expire at once`, expired.max, undefined, `${expired.count} ticks`);
 
   for (let i = 0; i < KEYS; i += 100) db.call("ZADD", "big", ...Array.from({ length: 200 }, (_, j) => (j % 2 ? `member:${i + (j >> 1)}` : String(i + (j >> 1)))));

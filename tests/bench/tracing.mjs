@@ -25,7 +25,7 @@ const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
 /** Returns the microseconds of CPU time for each workload. */
 async function measure(dist, hookName, url) {
   const load = (path) => import(pathToFileURL(join(dist, path)));
-  const local = (await (await load("platform/node.js")).open()).portable();
+  const local = (await (await load("platform/node.js")).open()).asyncClient();
   const remote = await (await load("remote/index.js")).connect(url, { cacheSize: 0 });
   const cache = (await load("cache/index.js")).createCache(local);
   const hook = await HOOKS[hookName]();

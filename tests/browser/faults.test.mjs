@@ -11,7 +11,7 @@ const test = sampledTest(/sandboxed/, /download is stalled/, /engine is missing/
 test("a sandboxed page gets a StorageError, and can fall back to memory", async (t) => {
   const tab = await (await startSite(t)).open(undefined, "/sandboxed");
   assert.match(await tab.evaluate(() => outcome(join())), /^StorageError: .*sandboxed/);
-  assert.equal(await tab.evaluate(async () => (await lib.open()).portable().incr("visits")), 1);
+  assert.equal(await tab.evaluate(async () => (await lib.open()).asyncClient().incr("visits")), 1);
 });
 
 test("openShared() rejects if a lock request gets no response, or channels are denied", async (t) => {

@@ -105,7 +105,7 @@ async function simulate(seed, counts) {
   const run = async (command) => {
     // A synchronous store can make the database evict a key before the call that wrote it returns.
     if (evicts) for (const [key, state] of predict(db, command)) history.get(key).push(state);
-    const running = db.portable().call(...command);
+    const running = db.asyncClient().call(...command);
     const positions = KEYS.map((key) => [key, history.get(key).push(stateOf(db, key)) - 1]);
     try {
       await running;
@@ -143,8 +143,8 @@ async function simulate(seed, counts) {
     }
   }
   Object.assign(disk, { quota: Math.max(QUOTA, sizeOf(disk.objects) + 10_000), onChange: undefined });
-  await db.portable().del(...KEYS);
-  await resumes(db.portable());
+  await db.asyncClient().del(...KEYS);
+  await resumes(db.asyncClient());
   await db.durable();
   assert.deepEqual(await afterCrash(disk.objects, kind, (copy) => copy.keys("*")), evicts ? db.keys("*") : ["resumed"]);
   await db.close();
@@ -165,7 +165,7 @@ function each(name, config, body) {
       const disk = { objects: new Map(), quota: QUOTA };
       const db = await openIn(disk, kind, config);
       const stored = () => afterCrash(disk.objects, kind, (copy) => copy.keys("*").toSorted());
-      await body({ db, client: db.portable(), disk, stored });
+      await body({ db, client: db.asyncClient(), disk, stored });
       disk.quota = Infinity;
       await db.wipe();
       await db.close();

@@ -159,7 +159,7 @@ test("Keyv 5: a negative TTL has expired, and inspecting the store changes nothi
 });
 
 test("the iterator returns a key once, even if SCAN repeats it", async (t) => {
-  const client = (await setUp(t)).db.portable();
+  const client = (await setUp(t)).db.asyncClient();
   const keyv = VERSIONS["Keyv 6"](client);
   await keyv.set("a", 1);
   t.mock.method(client, "scanIterator", () => Array(1500).fill("keyv/a"));
@@ -173,7 +173,7 @@ test("a string that looks like an encoded object stays a string", async (t) => {
 });
 
 test("cache-manager loads a value once", async (t) => {
-  const cache = createCache({ stores: [VERSIONS["Keyv 5"]((await setUp(t)).db.portable())], ttl: 3_600_000 });
+  const cache = createCache({ stores: [VERSIONS["Keyv 5"]((await setUp(t)).db.asyncClient())], ttl: 3_600_000 });
   let loads = 0;
   const read = () => cache.wrap("answer", async () => ({ loads: ++loads }));
   assert.deepEqual(

@@ -38,7 +38,7 @@ export class Cache extends CacheletObject {
   }
   // A method of one's own beside those of the class.
   life() {
-    return { born: this.born, keys: this.db.instance.figures().keys, found: this.db.recovered.found };
+    return { born: this.born, keys: this.db.instance.stats().keys, found: this.db.recovered.found };
   }
   /** What a transaction of the Worker's does, by the synchronous client. */
   write(index) {
@@ -212,7 +212,7 @@ export default {
       if (name === "saved") return Response.json(globalThis.isSaved === true);
       if (name === "save") {
         db.incr("visits");
-        ctx.waitUntil(db.portable().save().then(() => (globalThis.isSaved = true)));
+        ctx.waitUntil(db.asyncClient().save().then(() => (globalThis.isSaved = true)));
       }
       return Response.json({ visits: db.get("visits"), found: db.recovered.found, log: db.call("CONFIG", "GET", "appendonly").appendonly });
     }

@@ -26,7 +26,7 @@ export class Plain extends Metered {
   }
 
   countKeys() {
-    return [this.db.instance.stats().keys, this.db.instance.figures().keys, this.db.dbsize()];
+    return [this.db.instance.stats().keys, this.db.dbsize()];
   }
 }
 

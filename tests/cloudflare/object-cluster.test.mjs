@@ -120,7 +120,7 @@ const works = {
   async messages(env) {
     const cache = cluster(env.CACHE, { name: "messages", shards: 4 });
     let begun = 0;
-    const heard = await cache.subscribe(letters, undefined, { begun: () => begun++ });
+    const heard = await cache.subscribe(letters, undefined, { onSubscribe: () => begun++ });
     await Promise.all(letters.map((name) => cache.publish(name, name.repeat(1_500_000))));
     for (const _ of letters) {
       const { channel, message } = (await heard.next()).value;

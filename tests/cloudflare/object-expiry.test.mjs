@@ -56,8 +56,8 @@ for (const [binding, wakes] of [
   ["Plain", true],
   ["Eager", true],
 ])
-  test(`stats() and figures() agree with DBSIZE, in the class ${binding}${wakes ? " after waking" : ""}`, async () => {
-    assert.deepEqual(await onNewObject("counted", binding, wakes), [3_000, 3_000, 3_000]);
+  test(`stats() agrees with DBSIZE, in the class ${binding}${wakes ? " after waking" : ""}`, async () => {
+    assert.deepEqual(await onNewObject("counted", binding, wakes), [3_000, 3_000]);
   });
 
 for (const binding of ["Plain", "Eager"])

@@ -32,7 +32,7 @@ export class Own extends DurableObject {
     return this.db.call(...args);
   }
   async pop(seconds, element) {
-    const client = this.db.portable().client();
+    const client = this.db.asyncClient().client();
     const popped = client.blpop("queue", seconds);
     if (element) await scheduler.wait(1).then(() => this.db.rpush("queue", element));
     return popped.finally(() => client.close());

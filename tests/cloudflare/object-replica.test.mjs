@@ -47,7 +47,7 @@ class Replica extends CacheletObject {
     }
   }
   async inside() {
-    await this.db.portable().set("inside", "1");
+    await this.db.asyncClient().set("inside", "1");
     return this.db.get("inside");
   }
   fall() {

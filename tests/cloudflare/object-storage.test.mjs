@@ -41,7 +41,7 @@ const works = {
     return this.ctx.storage.getAlarm();
   },
   keys() {
-    return this.db.instance.figures().keys;
+    return this.db.instance.stats().keys;
   },
   fall() {
     this.ctx.abort("on purpose");
@@ -56,7 +56,7 @@ const works = {
   },
   /** Stores each write separately. Timers run during the commits. */
   async overwrite(times) {
-    const client = this.db.portable();
+    const client = this.db.asyncClient();
     for (let i = 0; i < times; i++) {
       await client.set("key" + (i % 2000), crypto.randomUUID().repeat(6));
       if (i % 20 === 0) await this.ctx.storage.sync();

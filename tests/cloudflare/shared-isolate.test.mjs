@@ -33,15 +33,15 @@ const answers = {
     kept ??= open({ storage: workersKV(slow(env.KV, 300), { prefix: "saved/", timeout: 5000 }), config: { save: "" } });
     const db = await kept;
     db.incr("visits");
-    return db.portable().save();
+    return db.asyncClient().save();
   },
-  wait: () => db.portable().blpop("jobs", 60),
-  briefly: () => db.portable().blpop("none", 0.2),
+  wait: () => db.asyncClient().blpop("jobs", 60),
+  briefly: () => db.asyncClient().blpop("none", 0.2),
   push: (url) => db.rpush("jobs", url.searchParams.get("job")),
   left: () => db.lrange("jobs", 0, -1),
   empty: () => db.del("jobs"),
   listen: async () => {
-    const messages = await db.portable().subscribe("room");
+    const messages = await db.asyncClient().subscribe("room");
     const { value } = await messages.next();
     messages.unsubscribe();
     return value;

@@ -91,7 +91,7 @@ test("only writes change the token, and only that of their own client", async (t
 
 test("withSyncToken() refuses a client that cannot honor a token", async (t) => {
   const { object, shared } = await setUp(t);
-  for (const client of [object.db.portable(), withSyncToken(shared), "1", undefined])
+  for (const client of [object.db.asyncClient(), withSyncToken(shared), "1", undefined])
     assert.throws(
       () => withSyncToken(client, "1"),
       /requires the client that cacheletClient\(\) or cluster\(\) returned/,

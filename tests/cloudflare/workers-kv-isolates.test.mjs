@@ -46,7 +46,7 @@ const works = {
   },
   set: ({ key, value }) => db.set(key, value),
   get: ({ key }) => db.get(key)?.slice(0, 20).replace(/[.]+$/, "") ?? null,
-  save: () => db.portable().save(),
+  save: () => db.asyncClient().save(),
   seen: () => seen,
   manifest: async ({ place }, env) => [...new Uint8Array(await env.KV.get(place + "/manifest", "arrayBuffer"))],
   names: async ({ place }, env) => (await env.KV.list({ prefix: place + "/" })).keys.map(({ name }) => name.slice(place.length + 1)),
@@ -139,7 +139,12 @@ test("opening waits for a missing chunk, then starts empty, reports the loss and
     keys: 60,
   });
   assert.ok((await patient("seen")).missing > 0);
-  const { lost, keys } = await empty("open", { place, hidden: "chunk", timeouts: { patience: 400 }, save: "1 1" });
+  const { lost, keys } = await empty("open", {
+    place,
+    hidden: "chunk",
+    timeouts: { propagationTimeout: 400 },
+    save: "1 1",
+  });
   assert.equal(keys, 0);
   assert.match(lost.join(), /^chunk\/\S+ is corrupt at byte 0: it is missing, so the database starts empty$/);
   /** Returns the error of a SAVE that does not meet an attempt of the save point. */

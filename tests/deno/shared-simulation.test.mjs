@@ -105,7 +105,7 @@ for (let seed = 1; seed <= SEEDS; seed++) {
     async function run(instance, { name, argv }) {
       const call = (db) => db.binary().call(...bytes(argv));
       const actual = await call(instance).catch((error) => error);
-      const expected = await call(plain.portable()).catch((error) => error);
+      const expected = await call(plain.asyncClient()).catch((error) => error);
       assert.equal(describe(actual, isUnordered(name)), describe(expected, isUnordered(name)), JSON.stringify(argv));
     }
     function next() {
@@ -175,7 +175,7 @@ for (let seed = 1; seed <= SEEDS; seed++) {
       if (chance.percent(1)) await rival.compact();
     }
     assert.ok(conflicts > 3, `${conflicts} conflicts`);
-    const expected = await contents(plain.portable());
+    const expected = await contents(plain.asyncClient());
     for (const instance of [...instances, await fleet.open()]) assert.deepEqual(await contents(instance), expected);
   });
 }

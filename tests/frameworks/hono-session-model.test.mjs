@@ -13,7 +13,7 @@ const SEEDS = Number(process.env.CACHELET_SEEDS ?? (runsAllCases ? 30_000 : 1000
 const NAMES = ["user", "cart", "a", "b", "c"];
 
 const db = await open();
-const client = db.portable();
+const client = db.asyncClient();
 after(() => db.close());
 mock.method(console, "warn", () => {});
 

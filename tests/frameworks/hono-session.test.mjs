@@ -351,7 +351,7 @@ test("a request that only reads a converted value does not overwrite a concurren
 
 test("a late change that cannot be saved is logged and aborts the stream", async (t) => {
   const log = t.mock.method(console, "error", () => {});
-  const client = db.portable().client();
+  const client = db.asyncClient().client();
   const failing = siteOn(client).stream(await site.signIn(), async (s) => (await client.close(), signOut(s)));
   await assert.rejects(failing, { name: "ClosedError" });
   assert.match(log.mock.calls[0].arguments[0], /cannot save changes/);

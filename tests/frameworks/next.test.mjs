@@ -373,7 +373,7 @@ test("a hit takes two round trips, and none with a client-side cache", async (t)
   await both();
   await until(() => db.info("commandstats").includes("cmdstat_persist"));
 
-  const client = db.portable();
+  const client = db.asyncClient();
   const binary = client.binary();
   t.mock.method(client, "binary", () => binary);
   const pipelines = t.mock.method(binary, "pipeline");
@@ -387,7 +387,7 @@ test("a hit takes two round trips, and none with a client-side cache", async (t)
 
 test("without the database, build output is served stale until a render succeeds", async (t) => {
   const db = await database(t);
-  const client = db.portable();
+  const client = db.asyncClient();
   const errors = [];
   const pages = { "/a": page("a"), "/b": page("b", ["b"]) };
   const site = instance(client, build(pages), { onError: (error) => errors.push(error) });

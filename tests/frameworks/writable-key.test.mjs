@@ -5,7 +5,7 @@ import { open } from "cachelet";
 import { writableKey } from "cachelet/live";
 import { sleep, until } from "../support/wait.mjs";
 
-async function observe(t, options, clientOf = (db) => db.portable()) {
+async function observe(t, options, clientOf = (db) => db.asyncClient()) {
   const db = await open();
   db.set("note", "stored");
   const [shown, errors] = [[], []];
@@ -17,7 +17,7 @@ async function observe(t, options, clientOf = (db) => db.portable()) {
   return { db, note, shown, errors, stop };
 }
 
-for (const [kind, clientOf] of Object.entries({ sync: (db) => db, async: (db) => db.portable() })) {
+for (const [kind, clientOf] of Object.entries({ sync: (db) => db, async: (db) => db.asyncClient() })) {
   test(`values appear at once, null deletes, and errors are reported (${kind})`, async (t) => {
     const { db, note, shown, errors } = await observe(t, {}, clientOf);
     const writes = [note.set("a"), note.set("ab")];

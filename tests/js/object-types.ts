@@ -1,6 +1,6 @@
 // What the types of CacheletObject say, beside Cloudflare's own. Compiled, not run, against the installed package: see
 // tests/packaging/types.mjs. A line below @ts-expect-error that compiles is a failure.
-import type { Portable, Reply } from "cachelet";
+import type { AsyncClient, Reply } from "cachelet";
 import { CacheletObject, cacheletClient, type RpcReply } from "cachelet/durable-object";
 import { durableObject } from "cachelet/storage/durable-object";
 import { workersKV } from "cachelet/storage/workers-kv";
@@ -110,7 +110,7 @@ export async function objects(object: Cache, env: Env): Promise<void> {
   const stub = env.CACHE.getByName("one");
   is<number>()(await stub.size());
   const client = cacheletClient(stub);
-  is<Portable>()(client);
+  is<AsyncClient>()(client);
   is<["OK" | null, number] | null>()(await client.multi().set("k", 1).incr("k").exec());
   // @ts-expect-error a command is a list of words
   await object.execute(["GET", "k"]);

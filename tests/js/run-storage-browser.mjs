@@ -41,7 +41,7 @@ export const databaseIn = (storage) => {
     cleared: () => cleared,
     recovered: () => db.recovered,
     wipe: () => db.wipe(),
-    call: (...args) => db.portable().call(...args),
+    call: (...args) => db.asyncClient().call(...args),
     durable: () => db.durable(),
     close: () => db.close(),
   };

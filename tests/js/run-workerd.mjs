@@ -49,8 +49,8 @@ const answers = {
     const [, ttl] = early.multi().set("a", 1, { ex: 100 }).ttl("a").exec();
     return [ttl, Number(/uptime_in_seconds:(\\d+)/.exec(told)[1]) < 100, /run_id:(\\w+)/.exec(told)[1]];
   },
-  "/wait": () => db.portable().blpop("q", 0),
-  "/wait-briefly": () => db.portable().blpop("q", 0.1),
+  "/wait": () => db.asyncClient().blpop("q", 0),
+  "/wait-briefly": () => db.asyncClient().blpop("q", 0.1),
   "/push": () => db.rpush("q", "x"),
   "/listen": async () => (await db.subscribe("c").next()).value,
   "/publish": () => db.publish("c", "x"),

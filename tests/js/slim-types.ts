@@ -2,7 +2,7 @@
 // fails if a line below @ts-expect-error compiles.
 import { restHandler } from "cachelet/http";
 import { openSessions } from "cachelet/session";
-import { loadEngine, open, openSync, type Cachelet, type Portable } from "cachelet/slim";
+import { loadEngine, open, openSync, type Cachelet, type AsyncClient } from "cachelet/slim";
 import { openShared as openSharedSlim } from "cachelet/slim/tabs";
 import { openShared } from "cachelet/tabs";
 import { indexedDB } from "cachelet/storage/indexeddb";
@@ -11,7 +11,7 @@ export async function slim(): Promise<void> {
   const db: Cachelet = await open();
   const value: string | null = db.get("a");
   const raw: Uint8Array | null = db.binary().get("a");
-  const own: Portable = db.portable();
+  const own: AsyncClient = db.asyncClient();
   const [count] = db.multi().incr("n").exec() ?? [];
   const sum = (count ?? 0) + (await own.incr("n")) + openSync().zadd("z", 1, "m");
   // @ts-expect-error streams are left out

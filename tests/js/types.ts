@@ -1,6 +1,6 @@
 // What the client's types say and what they refuse. Compiled, not run, against the installed package: see
 // tests/packaging/types.mjs. A line below @ts-expect-error that compiles is a failure.
-import { type Arg, type Cachelet, type Message, type Multi, open, openSync, type Pipeline, type Portable, type Reply, ReplyError, type SetOptions } from "cachelet";
+import { type Arg, type Cachelet, type Message, type Multi, open, openSync, type Pipeline, type AsyncClient, type Reply, ReplyError, type SetOptions } from "cachelet";
 
 import engine from "cachelet/engine.wasm";
 import type { Storage, Store } from "cachelet/storage/adapter";
@@ -78,7 +78,7 @@ export async function replies(db: Cachelet, flag: boolean, options: SetOptions):
   db.subscribe(["a", "b"], ({ channel, message }) => is<[string, string]>()([channel, message] as [string, string]), { limit: 1 });
 }
 
-export async function promises(p: Portable): Promise<void> {
+export async function promises(p: AsyncClient): Promise<void> {
   is<string | null>()(await p.get("k"));
   is<string | null>()(await p.set("k", 1, { get: true }));
   is<[string, number][]>()(await p.zrange("z", 0, -1, { withscores: true }));
@@ -89,7 +89,7 @@ export async function promises(p: Portable): Promise<void> {
   for await (const pair of p.hscanIterator("h")) is<[field: string, value: string]>()(pair);
 }
 
-export async function chains(db: Cachelet, p: Portable): Promise<void> {
+export async function chains(db: Cachelet, p: AsyncClient): Promise<void> {
   is<["OK" | null, number, Record<string, string>]>()(db.pipeline().set("a", 1).incr("a").hgetall("h").exec());
   is<[string | null, number] | null>()(db.multi().get("a").zadd("z", 1, "m").exec());
   is<[string | null | ReplyError, number | ReplyError]>()(db.pipeline().get("a").llen("l").exec({ keepErrors: true }));
@@ -103,7 +103,7 @@ export async function chains(db: Cachelet, p: Portable): Promise<void> {
   void [pipeline, multi];
 }
 
-export function refusals(db: Cachelet, p: Portable, maybe: Arg | undefined): void {
+export function refusals(db: Cachelet, p: AsyncClient, maybe: Arg | undefined): void {
   // @ts-expect-error a key is missing
   db.get();
   // @ts-expect-error objects are not values
@@ -166,9 +166,9 @@ export async function stores(storage: ObjectStorage, namespace: KVNamespaceLike)
 export async function tabs(): Promise<void> {
   const shared = await openShared("app", { storage: indexedDB("app"), config: { appendfsync: "everysec" } });
   is<Shared>()(shared);
-  is<boolean>()(shared.isLeading);
+  is<boolean>()(shared.isLeader);
   is<string | null>()(await shared.get("k"));
-  is<Portable<Uint8Array>>()(shared.binary());
+  is<AsyncClient<Uint8Array>>()(shared.binary());
   // @ts-expect-error it is kept somewhere
   await openShared("app", {});
   is<Uint8Array | null>()(await shared.binary().get("k"));
@@ -191,7 +191,7 @@ interface Offsets {
   events: string;
 }
 
-export async function interfaces(db: Cachelet, client: Portable, user: User, offsets: Offsets): Promise<void> {
+export async function interfaces(db: Cachelet, client: AsyncClient, user: User, offsets: Offsets): Promise<void> {
   is<number>()(db.hset("u", user));
   is<"OK">()(db.hmset("u", user));
   is<number>()(db.hsetex("u", user, { ex: 1 }));
@@ -225,7 +225,7 @@ export function records<T extends Record<string, string>>(db: Cachelet, generic:
   db.msetex(...parameters);
 }
 
-export function invalidFields(db: Cachelet, client: Portable, user: User, nested: Nested, withMethod: WithMethod): void {
+export function invalidFields(db: Cachelet, client: AsyncClient, user: User, nested: Nested, withMethod: WithMethod): void {
   // @ts-expect-error a nested object
   db.hset("u", nested);
   // @ts-expect-error a nested object

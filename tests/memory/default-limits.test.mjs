@@ -184,7 +184,7 @@ test("files: the log is deleted during small writes while the clock stands still
   t.after(() => db.instance.close());
   let peakBytes = 0;
   for (let index = 0; index < 5000; index++) {
-    await db.portable().set(`key:${index % 10}`, value(index));
+    await db.asyncClient().set(`key:${index % 10}`, value(index));
     if (index % 20 === 0) peakBytes = Math.max(peakBytes, directoryBytes(directory));
   }
   assert.ok(peakBytes < MB / 2, `the store grew to ${peakBytes} bytes for 10,000 bytes of data`);

@@ -404,7 +404,7 @@ for (const kind of ["synchronous", "async"]) {
     const value = "v".repeat(600);
     for (let at = 0; at < 4000; at++) db.set(`old:${at}`, value);
     const write = t.mock.method(db.instance.persistence.store, "write");
-    const transaction = (kind === "async" ? db.portable() : db).multi();
+    const transaction = (kind === "async" ? db.asyncClient() : db).multi();
     for (let at = 0; at < 200; at++) transaction.set(`new:${at}`, value);
     await transaction.exec();
     const writes = write.mock.callCount();

@@ -193,7 +193,7 @@ test("a value that is too large once it is decoded evicts nothing", async (t) =>
   const db = await openStored({ memoryLimit: 32 * MB, storage: memory(), config, seed: 1 });
   t.after(() => db.close());
   fillStrings(db, 16_000);
-  await db.portable().save();
+  await db.asyncClient().save();
   // The request fits in the free memory, but not with its copies for the log.
   assertOom(db, "JSON.SET", "doc", "$", `[${"[0],".repeat(MB + MB / 2)}0]`);
   assert.equal(db.dbsize(), 16_000);
@@ -419,7 +419,7 @@ test("a write that would need most of the heap evicts nothing", async (t) => {
     rmSync(directory, { recursive: true });
   });
   fillStrings(db, 22_000, 2000);
-  await db.portable().save();
+  await db.asyncClient().save();
   const count = db.dbsize();
   for (const size of [28, 29, 30, 31]) assertOom(db, "SET", "big", new Uint8Array(size * MB));
   assert.equal(db.dbsize(), count);
@@ -434,10 +434,10 @@ test("a SET of about a quarter of the heap either evicts nothing, or succeeds an
     const db = await openStored(options);
     try {
       fillStrings(db, 22_000, 2000);
-      await db.portable().save();
+      await db.asyncClient().save();
       const count = db.dbsize();
       const reply = await db
-        .portable()
+        .asyncClient()
         .call("SET", "big", new Uint8Array(size * MB))
         .catch(String);
       assert.match(reply, /^OK$|OOM|out of memory/);
@@ -455,7 +455,7 @@ test("a full cache with a log accepts values of up to a sixth of its memory, and
     const db = await openStored({ memoryLimit: WORKER.memoryLimit, storage: memory(), config, seed: size });
     t.after(() => db.close());
     fillStrings(db, 50_000);
-    await db.portable().save();
+    await db.asyncClient().save();
     const count = db.dbsize();
     // The deletions of evicted keys lengthen the log while room is made for it.
     assert.equal(db.call("SET", "big", new Uint8Array(size * MB)), "OK");
@@ -482,7 +482,7 @@ test("an evicted key stays gone after closing a store without a log", async () =
   const options = { storage: memory(), config: { appendonly: "no", "maxmemory-policy": "allkeys-lru" } };
   const db = await openStored(options);
   db.set("key", new Uint8Array(MB));
-  await db.portable().save();
+  await db.asyncClient().save();
   db.call("CONFIG", "SET", "maxmemory", MB);
   assert.equal(db.del("key"), 0);
   await db.close();
@@ -547,7 +547,7 @@ for (const command of [["FLUSHALL"], ["SWAPDB", 0, 1]]) {
     const db = open(t, "noeviction", { memoryLimit: 16 * MB });
     const watcher = db.client();
     db.call("XGROUP", "CREATE", "stream", "group", "$", "MKSTREAM");
-    const read = db.portable().xreadgroup("group", "consumer", { stream: ">" }, { block: 0 });
+    const read = db.asyncClient().xreadgroup("group", "consumer", { stream: ">" }, { block: 0 });
     while (stat(db, "blocked_clients") === 0) await new Promise(setImmediate);
     assert.throws(() => fillStrings(db, 1_000_000, 1), /OOM/);
     watcher.call("WATCH", "key:0");

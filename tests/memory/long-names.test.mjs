@@ -62,7 +62,7 @@ for (const length of [30_000, 200_000, MB, 2 * MB, 5 * MB]) {
     const [names, count] = [fill(db, length), db.dbsize()];
     assert.ok(length > MB || names.length === 2);
     for (const isSaved of [false, true]) {
-      if (isSaved) await db.portable().save();
+      if (isSaved) await db.asyncClient().save();
       await db.close();
       db = await open({ ...LIMITS, storage: files(directory) });
       await assertCopy(db, count, names);

@@ -23,7 +23,7 @@ for (const source of ["SET", "MOVE", "a snapshot"]) {
   test(`recovery checks for the tables of databases that ${source} fills`, async () => {
     const storage = memory();
     const db = await openFilled(storage, source === "MOVE");
-    if (source === "a snapshot") await db.portable().call("SAVE");
+    if (source === "a snapshot") await db.asyncClient().call("SAVE");
     await db.close();
     await assert.rejects(open({ ...SMALL, storage }), /does not fit in 4 MB/);
   });

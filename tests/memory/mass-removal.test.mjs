@@ -99,7 +99,7 @@ test("eviction stays proportionate if the log takes back the memory of the names
 test("recovery evicts keys with long names", async (t) => {
   const state = await stored(t, { memoryLimit: 32 * MB });
   const count = repeat(state.db, (index) => ["SET", nameOf(index, 100_000), "1"]);
-  await state.db.portable().save();
+  await state.db.asyncClient().save();
   const db = await state.reopen({ memoryLimit: 16 * MB, recover: "evict" });
   assert.ok(db.dbsize() > count / 8 && db.dbsize() < count / 2, `${db.dbsize()} of ${count} keys are left`);
 });
@@ -121,7 +121,7 @@ test("commands whose effects repeat a long key or many groups are refused if tho
   assert.equal(db.xlen("stream"), ids.length);
 
   for (let index = 1000; index < others; index++) db.del(`key:${index}`);
-  await db.portable().save();
+  await db.asyncClient().save();
   db.call("XACKDEL", "stream", "group:3", "DELREF", "IDS", 1100, ...ids.slice(0, 1100));
   const reopened = await state.reopen();
   assert.equal(reopened.xlen("stream"), 1900);
@@ -153,7 +153,7 @@ for (const [name, { setUp, command }] of Object.entries(WIDE_COMMANDS)) {
     while (!attempt(db, ...command)) {
       assert.ok(left > 0, "it is refused in an empty database");
       for (const end = Math.max(0, left - 150); left > end;) db.del(`key:${--left}`);
-      await db.portable().save();
+      await db.asyncClient().save();
     }
   });
 }

@@ -146,7 +146,6 @@ pageTest("the API reference has a client's members, and links to its commands", 
   await visit(page, "api/");
   await page.locator("main tr", { hasText: "cachelet/cache" }).getByText("createCache").waitFor();
   await page.locator("main").getByRole("link", { name: "cachelet", exact: true }).click();
-  await page.locator("main s", { hasText: "openStored" }).waitFor();
   await page.locator("main td:first-child").getByRole("link", { name: "Cachelet", exact: true }).click();
   await page.locator("h3#pipeline").waitFor();
   await page.locator("p", { hasText: "methods for Redis commands" }).getByRole("link").click();
@@ -222,7 +221,7 @@ pageTest("the addresses of the members of Commands and Waiting lead to their gro
   for (const [from, to] of [
     ["Commands.html#hset", "hash.html#hset"],
     ["Commands.html#aclcat", "server.html#aclcat"],
-    ["Commands.html#sort_ro", "keys.html#sortro"],
+    ["Commands.html#sortro", "keys.html#sortro"],
     ["Waiting.html#blpop", "list.html#blpop"],
   ]) {
     await page.goto(`${site}api/cachelet/interfaces/${from}`);

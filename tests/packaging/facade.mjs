@@ -19,7 +19,7 @@ const BUDGET = 36 << 10;
 
 const folder = installed();
 const entry = join(folder, "weigh.mjs");
-writeFileSync(entry, 'import { open } from "cachelet";\nconst db = await open();\nconsole.log(db.ping(), await db.portable().ping());\n');
+writeFileSync(entry, 'import { open } from "cachelet";\nconst db = await open();\nconsole.log(db.ping(), await db.asyncClient().ping());\n');
 let failed = 0;
 const conditions = ["workerd", "deno", "browser", "node"];
 for (const condition of conditions) {

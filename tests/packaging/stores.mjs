@@ -15,7 +15,7 @@ const OWN = { memory: PACKS, files: ["storage/internal/file-limits", "storage/in
 /** Which modules of a platform one imports. */
 const PLATFORM = { files: ["node:fs", "node:os", "node:path", "node:process", "node:timers", "node:url"] };
 /** No adapters. */
-const PARTS = ["adapter", "contract", "lock"];
+const PARTS = ["adapter"];
 
 const folder = installed();
 const inside = join(folder, "node_modules/cachelet/dist/");

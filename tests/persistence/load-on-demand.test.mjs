@@ -451,7 +451,7 @@ test("a script with very many small writes runs until memory is full, and its wr
     const db = place.wake();
     await place.pass(2000);
     const script = "for i = 1, 1e6 do redis.call('ZADD', 'board', i, 'player:' .. i) end";
-    await assert.rejects(db.portable().call("EVAL", script, 0), /OOM/);
+    await assert.rejects(db.asyncClient().call("EVAL", script, 0), /OOM/);
     const count = db.zcard("board");
     assert.ok(count > 2000 * megabytes, `${count} members`);
     assert.equal(place.wake().zcard("board"), count);
@@ -463,7 +463,7 @@ test("a script that evicts until its log cannot grow fails with OOM, and its wri
   const place = new Place({ memoryLimit: 16 * MB, config: { maxmemory: "8mb", "maxmemory-policy": "allkeys-lru" } });
   const db = place.wake();
   await place.pass(2000);
-  await assert.rejects(db.portable().call("EVAL", "for i = 1, 1e6 do redis.call('SET', 'k' .. i, i) end", 0), /OOM/);
+  await assert.rejects(db.asyncClient().call("EVAL", "for i = 1, 1e6 do redis.call('SET', 'k' .. i, i) end", 0), /OOM/);
   const count = db.dbsize();
   assert.ok(count > 50_000, `${count} keys`);
   assert.equal(place.wake().dbsize(), count);

@@ -17,7 +17,13 @@ async function start(t, limits) {
   t.after(() => db.close());
   const options = { limits, onError: assert.ifError };
   const changes = () => /rdb_changes_since_last_save:(\d+)/.exec(db.info("persistence"))[1];
-  return { db, clock, changes, limiter: rateLimiter(db, options), old: released.rateLimiter(db, options) };
+  return {
+    db,
+    clock,
+    changes,
+    limiter: rateLimiter(db, options),
+    old: released.rateLimiter(db.asyncClient(), options),
+  };
 }
 
 const randomOf = (seed) => (end) => (seed = (seed * 48_271) % 0x7fffffff) % end;

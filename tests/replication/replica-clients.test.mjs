@@ -19,7 +19,7 @@ test("writes go to the master, and are visible locally when their promise resolv
   const db = await open({ replicaOf: `redis://:${encodeURIComponent("se:cret")}@127.0.0.1:${master.port}` });
   assert.equal(db.get("before"), "1");
   assert.throws(() => db.set("a", 1), { code: "READONLY" });
-  const client = db.portable();
+  const client = db.asyncClient();
   for (let i = 1; i <= 50; i++) {
     assert.equal(await client.incr("n"), i);
     assert.equal(db.get("n"), String(i));
@@ -41,7 +41,7 @@ test("writes go to the master, and are visible locally when their promise resolv
 test("blocking commands and WATCH run on the master", async () => {
   const master = await redis();
   const db = await open({ replicaOf: `redis://127.0.0.1:${master.port}` });
-  const [client, other] = [db.portable(), db.client().portable()];
+  const [client, other] = [db.asyncClient(), db.client().asyncClient()];
   const waiting = client.blpop("jobs", 0);
   await master.call("RPUSH", "jobs", "one");
   assert.deepEqual(await waiting, ["jobs", "one"]);
@@ -62,10 +62,10 @@ test("a replica receives published messages, and reconnects to its master", asyn
   const db = await open({ replicaOf: `redis://127.0.0.1:${master.port}` });
   const heard = [];
   db.subscribe("news", ({ message }) => heard.push(message));
-  await db.portable().publish("news", "1");
+  await db.asyncClient().publish("news", "1");
   await until("the message is heard", () => heard.length === 1);
   await master.call("CLIENT", "KILL", "TYPE", "replica");
-  await db.portable().set("a", 1);
+  await db.asyncClient().set("a", 1);
   assert.equal(db.get("a"), "1");
   await db.close();
 });
@@ -95,7 +95,7 @@ test("replicaOf works in Deno", async () => {
   const master = await redis();
   const program = `import { open } from "${import.meta.resolve("../../dist/platform/deno.js")}";
     const db = await open({ replicaOf: "redis://127.0.0.1:${master.port}" });
-    await db.portable().set("a", "b");
+    await db.asyncClient().set("a", "b");
     console.log(db.get("a"));
     await db.close();`;
   const deno = process.env.CACHELET_DENO ?? join(root, "node_modules/.bin/deno");

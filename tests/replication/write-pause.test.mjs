@@ -205,8 +205,8 @@ test("in-process and REST writes fail with TRYAGAIN during a failover, and reads
   assert.throws(() => db.set("n", "2"), paused);
   assert.throws(() => db.call("EVAL", WRITE, 1, "n"), paused);
   assert.throws(() => db.multi().incr("n").exec(), paused);
-  await assert.rejects(db.portable().incr("n"), paused);
-  await assert.rejects(db.portable().multi().incr("n").exec(), paused);
+  await assert.rejects(db.asyncClient().incr("n"), paused);
+  await assert.rejects(db.asyncClient().multi().incr("n").exec(), paused);
   assert.equal(db.get("n"), "1");
   await assertRestIsReadOnly();
   db.call("FAILOVER", "ABORT");

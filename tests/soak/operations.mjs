@@ -80,7 +80,7 @@ async function advance(client, lane, from, to, seed) {
  * time, so a step counts as acknowledged only after `durable()`.
  */
 export const services = (db, seed, isTakenAway = false) => {
-  const client = db.portable();
+  const client = db.asyncClient();
   return {
     async advance(lane, from, to) {
       const result = await advance(client, lane, from, to, seed);

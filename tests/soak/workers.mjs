@@ -28,7 +28,7 @@ export default {
   async fetch(request, env, ctx) {
     const url = new URL(request.url);
     if (url.pathname === "/object") return env.CACHE.getByName("soak").fetch(request);
-    ctx.waitUntil((db ??= open({ storage: workersKV(env.KV, { timeout: 3000, patience: 3000 }), config: { save: "" } }).catch((error) => ((db = undefined), Promise.reject(error)))));
+    ctx.waitUntil((db ??= open({ storage: workersKV(env.KV, { timeout: 3000, propagationTimeout: 3000 }), config: { save: "" } }).catch((error) => ((db = undefined), Promise.reject(error)))));
     const asked = services(await db, Number(url.searchParams.get("seed")));
     const advance = async (...args) => {
       const done = await asked.advance(...args);

@@ -50,7 +50,7 @@ export async function serveCommand(args: readonly string[], version: string): Pr
   try {
     const platform = "Deno" in globalThis ? await import("../../platform/deno.js") : await import("../../platform/node.js");
     const isSentinel = args.includes("--sentinel");
-    const module = await platform.engineModule();
+    const module = await platform.loadEngine();
     const instance = new Instance(module, { sentinel: isSentinel });
     // Made before its storage is read back: the options may say where that is.
     db = new Cachelet(instance);

@@ -191,7 +191,7 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
     return this.#db;
   }
 
-  /** @deprecated Always true, because `alarm()` runs only for the alarm that the subclass set. */
+  /** Always true, because `alarm()` runs only for the alarm that the subclass set. */
   get cacheletAlarmIsDue(): boolean {
     return true;
   }

@@ -281,7 +281,7 @@ export class StoreDriver {
 
   /** A promise never settles if the Worker's request that created it has ended. */
   #checkTimeout(): void {
-    const { writeTimeout = this.#store.patience ?? Infinity, description } = this.#store;
+    const { writeTimeout = Infinity, description } = this.#store;
     if (Date.now() - this.#pending!.since > writeTimeout)
       this.#pending!.fail(new StorageError(`${description} did not respond within ${writeTimeout / 1000} s`));
   }

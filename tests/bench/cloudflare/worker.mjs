@@ -112,7 +112,7 @@ export class Cache extends CacheletObject {
     super(ctx, env);
   }
   overwrite(first, writes, keys) {
-    const client = this.db.portable();
+    const client = this.db.asyncClient();
     return overwrite(this.ctx, (key, value) => client.set(key, value), first, writes, keys);
   }
   stop() {

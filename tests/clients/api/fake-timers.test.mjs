@@ -54,7 +54,7 @@ const suite = (test) => {
       await t.until(() => db.get("a") === null, `after ${now} the clock stands still`);
       // Active expiry removes the key without a read.
       db.set("b", "1", { px: 30 });
-      await t.until(() => db.instance.figures().keys === 1, `after ${now} keys stay`);
+      await t.until(() => db.instance.stats().keys === 1, `after ${now} keys stay`);
       await db.close();
     }
   });
@@ -106,7 +106,7 @@ const suite = (test) => {
     await faked(Date.now(), async (clock) => {
       db.subscribe("news", ({ message }) => heard.push(message));
       db.publish("news", "one");
-      const wait = db.portable().blpop("queue", 5);
+      const wait = db.asyncClient().blpop("queue", 5);
       await clock.tickAsync(5_100);
       t.equal([await wait, heard], [null, ["one"]]);
     });

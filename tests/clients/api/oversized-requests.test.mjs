@@ -42,7 +42,7 @@ const openThreads = async (t) => closing(t, await openCluster({ workers: 1, memo
 
 for (const [name, open, errors, scenarios] of [
   ["sync", openSmall, ERRORS.direct, ALL],
-  ["async", (t) => openSmall(t).portable(), ERRORS.direct, ALL],
+  ["async", (t) => openSmall(t).asyncClient(), ERRORS.direct, ALL],
   ["deno", openDeno, ERRORS.direct, { ...OVERSIZED, ...CONNECTION_STATE }],
   ["remote", openRemote, ERRORS.remote, ALL],
   ["threads", openThreads, ERRORS.remote, OVERSIZED],

@@ -24,7 +24,7 @@ async function setUp(t, options) {
   const db = await open(options);
   t.after(() => db.close());
   const calls = [];
-  const client = db.portable().trace(async (call, run) => {
+  const client = db.asyncClient().trace(async (call, run) => {
     const { duration, ...result } = await run();
     calls.push({ ...call, ...result, ...(!(duration >= 0) && { duration }) });
   });
@@ -156,7 +156,7 @@ test("a faulty hook changes neither results nor their order, and warns once", as
 test("an ignored error is still an unhandled rejection, and an aborted blocking command still is not", () => {
   const source = `import { open } from "cachelet";
     process.on("unhandledRejection", (error) => console.log(error.name));
-    const client = (await open()).portable().trace((_, run) => run());
+    const client = (await open()).asyncClient().trace((_, run) => run());
     const controller = new AbortController();
     client.blpop("a", 0, { signal: controller.signal });
     controller.abort();

@@ -132,7 +132,7 @@ for (const name of ["redis-server", "cachelet"]) {
 
   test(`${name}: the read cache has a limit in bytes`, async (context) => {
     const { other, count } = await begin(context);
-    const db = await connect(url(), { keptBytes: 10_000 });
+    const db = await connect(url(), { cacheBytes: 10_000 });
     context.after(() => db.close());
     await other.mset({ small: "1", large: "x".repeat(20_000) });
     await until(async () => {

@@ -38,8 +38,8 @@ const source = () => `
     const news = await remote.subscribe("news", undefined, { onSubscribe: () => ++subscribes === 2 && renewed() });
     await remote.call("CLIENT", "KILL", "TYPE", "pubsub");
     await renewal;
-    await replica.portable().set("url", url);
-    await replica.portable().publish("news", "hello");
+    await replica.asyncClient().set("url", url);
+    await replica.asyncClient().publish("news", "hello");
     const seen = [replica.get("url"), await remote.get("url"), (await news.next()).value.message];
     await Promise.all([replica.close(), remote.close()]);
     return seen;

@@ -30,15 +30,15 @@ const CLIENTS = {
   },
   async "open()"(_, use) {
     await using db = await open();
-    await use(db.portable());
+    await use(db.asyncClient());
   },
   async "open() with denoKV()"(kv, use) {
     await using db = await open({ storage: denoKV(kv) });
-    await use(db.portable());
+    await use(db.asyncClient());
   },
   async "open() with files()"(_, use) {
     await using db = await open({ storage: files(`${Deno.args[0]}/${crypto.randomUUID()}`) });
-    await use(db.portable());
+    await use(db.asyncClient());
   },
   async "connect()"(_, use) {
     await using db = await open();

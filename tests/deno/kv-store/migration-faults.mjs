@@ -26,7 +26,7 @@ const { expected, objects } = await (async () => {
       "large",
       Uint8Array.from({ length: 100_000 }, (_, i) => (i * i) >>> 9),
     );
-    await db.portable().save();
+    await db.asyncClient().save();
     for (let i = 0; i < 3; i++) {
       db.rpush("list", i);
       await db.durable();

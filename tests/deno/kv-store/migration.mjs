@@ -34,7 +34,7 @@ async function fill(db) {
   db.call("HSET", "hash", "a", 1, "b", 2);
   db.call("HPEXPIREAT", "hash", FAR_FUTURE, "FIELDS", 1, "a");
   db.call("RPUSH", "list", ...Array.from({ length: 1000 }, (_, i) => `element ${i}`));
-  await db.portable().save();
+  await db.asyncClient().save();
   db.call("SADD", "set", "a", "b");
   db.call("ZADD", "zset", 1.5, "a", "-inf", "b");
   for (const id of ["1-1", "2-1"]) db.call("XADD", "stream", id, "field", id);

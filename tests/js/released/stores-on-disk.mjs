@@ -47,7 +47,7 @@ export async function verifyCounterFunctions(path, replies) {
         const actual = db.fcall(name, "count");
         if (actual !== reply + increments) problems.push(`${name} returned ${actual}`);
       }
-      await db.portable().save();
+      await db.asyncClient().save();
     });
   }
   return problems;

@@ -11,8 +11,8 @@ const hasSecret = (objects) =>
 async function filled(storage, options) {
   const db = await open({ storage, config, ...options });
   db.set("saved", "SECRET");
-  await db.portable().save();
-  await db.portable().set("logged", "SECRET");
+  await db.asyncClient().save();
+  await db.asyncClient().set("logged", "SECRET");
   return db;
 }
 
@@ -45,11 +45,11 @@ export const clearing = (test) => {
       const disk = new Disk({ synchronous });
       const db = await filled(disk.storage);
       disk.capacity = 0;
-      await t.rejects(db.portable().set("more", "SECRET"), { name: "StorageError" });
+      await t.rejects(db.asyncClient().set("more", "SECRET"), { name: "StorageError" });
       t.throws(() => db.del("saved"), { code: "MISCONF" });
       await db.wipe();
       disk.capacity = Infinity;
-      await db.portable().set("new", "1");
+      await db.asyncClient().set("new", "1");
       await db.close();
       t.equal(hasSecret(disk.crash()), false);
       const again = await open({ storage: disk.storage });
@@ -99,7 +99,7 @@ export const clearing = (test) => {
         const limits = { object: 1 << 20, operations: 3, bytes: 4 << 20 };
         const disk = new Disk({ seed, synchronous, atomic: true, appends: false, limits });
         const db = await filled(disk.storage);
-        for (let at = 0; at < 6; at++) await db.portable().set("logged", at);
+        for (let at = 0; at < 6; at++) await db.asyncClient().set("logged", at);
         // The first write replaces the manifest.
         disk.faults = { [disk.count]: "fail", [disk.count + 1 + (seed % 3)]: "crash" };
         await t.rejects(db.wipe(), { name: "Crashed" });

@@ -37,7 +37,7 @@ export const database = (place, options = {}) => (test) => {
   const logs = place.logs ?? true;
   const opened = (storage, more = {}) => open({ ...options, storage, ...more, config: { save: "", ...(logs ? { appendonly: "yes" } : {}), ...more.config } });
   /** Makes durable what was done, by the log, or where there is none by a snapshot. */
-  const kept = (db) => (logs ? db.durable() : db.portable().save());
+  const kept = (db) => (logs ? db.durable() : db.asyncClient().save());
   const expected = async () => {
     const db = await open(options);
     fill(db);
@@ -61,7 +61,7 @@ export const database = (place, options = {}) => (test) => {
     fill(db);
     db.call("FUNCTION", "LOAD", "#!lua name=SECRET\nredis.register_function('f', function() end)");
     db.set("saved", "SECRET");
-    await db.portable().save();
+    await db.asyncClient().save();
     db.set("logged", "SECRET");
     await kept(db);
     t.ok((await containing(db, "SECRET")).length > 1);
@@ -90,7 +90,7 @@ export const database = (place, options = {}) => (test) => {
     const storage = await place.fresh();
     let db = await opened(storage);
     for (let index = 0; index < 600; index++) db.set(`key ${index}`, `SECRET ${index}`.padEnd(1000, `${index * 7919}`));
-    await db.portable().save();
+    await db.asyncClient().save();
     const { store } = db.instance.persistence;
     const last = (await store.list("chunk/")).at(-1);
     await store.write([{ kind: "put", name: last, bytes: new Uint8Array(20) }], true);
@@ -123,7 +123,7 @@ export const database = (place, options = {}) => (test) => {
     t.equal(db.recovered.found, true);
     t.equal(db.recovered.lost, []);
     t.equal(look(db), seen);
-    t.equal(await db.portable().save(), "OK");
+    t.equal(await db.asyncClient().save(), "OK");
     t.ok(db.lastsave() > 0);
     await db.close();
     db = await opened(again(storage));
@@ -151,7 +151,7 @@ export const database = (place, options = {}) => (test) => {
     if (!logs) t.skip("it has no log");
     const storage = await place.fresh();
     let db = await opened(storage, { config: { appendfsync: "always" } });
-    const client = db.portable();
+    const client = db.asyncClient();
     t.equal(await client.set("a", "1"), "OK");
     t.equal(db.instance.persistence.holds, false);
     t.equal(await client.multi().incr("a").incr("a").exec(), [2, 3]);
@@ -198,7 +198,7 @@ export const database = (place, options = {}) => (test) => {
     const storage = await place.fresh();
     let db = await opened(storage);
     db.set("a", "1");
-    await db.portable().save();
+    await db.asyncClient().save();
     db.flushall();
     db.set("b", "2");
     db.swapdb(0, 3);

@@ -68,7 +68,7 @@ export const erasure = (kind, module) => (test) => {
         /** Puts the secret into a snapshot, and into the log after it. */
         async store(command) {
           db.call(...command);
-          await db.portable().save();
+          await db.asyncClient().save();
           db.call(...command);
           await db.durable();
           t.ok(await isStored());

@@ -19,7 +19,7 @@ export const failures = (test) => {
     test(`${kind}: a log that cannot be written refuses writes in Redis' words, and goes on when it can`, async (t) => {
       const disk = make();
       const db = await open({ storage: disk.storage, config: always });
-      const client = db.portable();
+      const client = db.asyncClient();
       await client.set("a", "1");
       const mend = failing(disk);
       await t.rejects(client.set("a", "2"), { name: "StorageError" });
@@ -44,14 +44,14 @@ export const failures = (test) => {
       const db = await open({ storage: disk.storage, config: { save: "900 1", appendonly: "no" } });
       db.set("a", "1");
       const mend = failing(disk);
-      await t.rejects(db.portable().save(), { code: "ERR" });
+      await t.rejects(db.asyncClient().save(), { code: "ERR" });
       t.ok(/rdb_last_bgsave_status:err/.test(db.info("persistence")));
       t.throws(() => db.set("a", "2"), { code: "MISCONF", message: /unable to persist to disk/ });
       await t.rejects(db.durable(), StorageError);
       db.call("CONFIG", "SET", "stop-writes-on-bgsave-error", "no");
       t.equal(db.set("a", "2"), "OK");
       mend();
-      t.equal(await db.portable().save(), "OK");
+      t.equal(await db.asyncClient().save(), "OK");
       db.call("CONFIG", "SET", "stop-writes-on-bgsave-error", "yes");
       t.equal(db.set("a", "3"), "OK");
       await db.close();
@@ -61,7 +61,7 @@ export const failures = (test) => {
       for (const isSlow of [false, true]) {
         const disk = make();
         const db = await open({ storage: disk.storage, config: always });
-        await db.portable().set("large", "x".repeat(1_500_000));
+        await db.asyncClient().set("large", "x".repeat(1_500_000));
         const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
         const isStored = () => [...disk.flushed.values()].some((bytes) => decoder.decode(bytes).includes("precious"));
         const seen = [];
@@ -102,7 +102,7 @@ export const failures = (test) => {
   test("a full store: nothing acknowledged is lost, and room that is made is used", async (t) => {
     const disk = new Disk({ seed: 4, synchronous: false, atomic: true, appends: false });
     const db = await open({ storage: disk.storage, config: always });
-    const client = db.portable();
+    const client = db.asyncClient();
     disk.capacity = 30_000;
     let acknowledged = 0;
     for (let i = 0; i < 200; i++) {
@@ -132,7 +132,7 @@ export const failures = (test) => {
     const objects = new Map();
     let db = await open({ storage: memory(objects), config: always });
     for (let i = 0; i < 100; i++) db.set(`key${i}`, "value");
-    await db.portable().save();
+    await db.asyncClient().save();
     await db.close();
     const name = [...objects.keys()].find((name) => name.startsWith("chunk/"));
     objects.get(name)[40] ^= 1;

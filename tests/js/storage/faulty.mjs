@@ -18,7 +18,23 @@
 // beginning, as a file system does whose files are flushed one by one. Of an append that is the first to be lost a part may
 // be left; a put is never torn. A crash of the program alone loses only what was being done.
 import { StorageError, StorageTakenError } from "cachelet";
-import { check, closed } from "cachelet/storage/contract";
+
+/** Refuses a write that the store's declared limits do not allow, as the built-in stores do. */
+function check({ description, limits, appends }, operations) {
+  const refuse = (why) => {
+    throw new StorageError(`${description}: ${why}`);
+  };
+  if (operations.length > limits.operations) refuse("too many operations");
+  let total = 0;
+  for (const { kind, name, bytes } of operations) {
+    const size = kind === "delete" ? 0 : bytes.length;
+    if (!/^[a-z][a-z0-9./-]{0,63}$/.test(name)) refuse(`invalid object name "${name}"`);
+    if (kind === "append" && !appends) refuse(`cannot append to "${name}"`);
+    if (size > limits.object) refuse(`"${name}" is too large`);
+    total += name.length + size;
+  }
+  if (total > limits.bytes) refuse("the write is too large");
+}
 
 /** Thrown by a store whose disk has crashed: the program that gets it is no more. */
 export class Crashed extends Error {
@@ -198,7 +214,7 @@ export class Disk {
     const isMine = () => this.#store === store;
     const checkOpen = () => {
       if (hasCrashed) throw new Crashed("earlier");
-      if (isClosed) throw closed(description);
+      if (isClosed) throw new StorageError(`${description} is closed`);
     };
     const checkMine = () => {
       checkOpen();

@@ -115,7 +115,7 @@ export const fencing =
         const transactions = async (work) => (await during(work)).filter((name) => name === "transaction").length;
         const options = { adapter: { durability: "relaxed" }, config: { appendfsync: "always", save: "" } };
         await window.database("indexeddb", "open", "counted", options);
-        const db = window.db.portable();
+        const db = window.db.asyncClient();
         for (let index = 0; index < 300; index++) await db.set(index, index);
         const write = await during(() => db.set("key", "value"));
         const concurrent = await transactions(() =>
@@ -139,7 +139,7 @@ export const fencing =
     using("wipe() works when the browser refuses every new key", async (t, page) => {
       await page.evaluate(() => window.database("indexeddb", "open", "over quota"));
       const outcomes = await page.evaluate(async () => {
-        const db = window.db.portable();
+        const db = window.db.asyncClient();
         await db.set("key", "value");
         const { add } = IDBObjectStore.prototype;
         IDBObjectStore.prototype.add = () => {

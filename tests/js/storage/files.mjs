@@ -174,7 +174,7 @@ export const directories = (root) => (test) => {
     for (const [words, found] of [[["SHUTDOWN"], "1"], [["SHUTDOWN", "NOSAVE"], "1"], [["SHUTDOWN", "SAVE"], "2"]]) {
       const db = await open({ storage, config: { appendonly: "no" } });
       db.incr("a");
-      await t.rejects(db.portable().call(...words), { name: "ClosedError" });
+      await t.rejects(db.asyncClient().call(...words), { name: "ClosedError" });
       await t.until(() => db.instance.closed);
       const next = await open({ storage, config: { appendonly: "no", save: "" } });
       t.equal(next.get("a"), found, words.join(" "));

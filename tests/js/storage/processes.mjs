@@ -71,7 +71,7 @@ const path = process.argv[2];
 const ballast = path + "/ballast";
 writeFileSync(ballast, new Uint8Array(${megabytes * (stuck ? 700_000 : 300_000)}));
 const db = await open({ storage: ${storage}, config: { appendfsync: "always", save: "" } });
-const client = db.portable();
+const client = db.asyncClient();
 const rest = restHandler(db, { token: null });
 const ask = async (...command) => Object.values(await (await rest(new Request("http://localhost/", { method: "POST", body: JSON.stringify(command) }))).json())[0];
 const word = (promise) => promise.then(String, (error) => error.code ?? error.name);

@@ -68,7 +68,7 @@ const methods = {
     db =
       kind === "shared"
         ? await (slim ? openSlimShared : openShared)("quota", options)
-        : (await (slim ? openSlim : open)(options)).portable();
+        : (await (slim ? openSlim : open)(options)).asyncClient();
     return "OK";
   },
   /** Wipes the database, and returns the names of the IndexedDB databases that this deleted. */

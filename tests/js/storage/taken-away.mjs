@@ -128,7 +128,7 @@ export const takenAway =
             const step = (name, work) => t.step(`round ${round}: ${name}`, work);
             await step("first write", ask("call", "SET", "a", "1"));
             const writeUntilCleared = async (round) => {
-              const db = window.db.portable();
+              const db = window.db.asyncClient();
               for (let batch = 1; window.database("indexeddb", "cleared").length < round; batch++) {
                 console.debug(`batch ${batch}`);
                 await Promise.all([

@@ -39,7 +39,7 @@ export default (test) => {
 
   test("concurrent callers share one load, also across cache objects", async (t) => {
     const { db, cache } = await made(t, { ttl: "1m" });
-    const others = [createCache(db.portable()), createCache(db.client())];
+    const others = [createCache(db.asyncClient()), createCache(db.client())];
     const load = loader();
     let go;
     load.until = new Promise((done) => (go = done));

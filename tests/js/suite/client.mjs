@@ -87,7 +87,7 @@ export default (test) => {
       t.equal([Object.keys(found).length, found["é"] + "", found["\uFFFD"] + "", found["🦀"] + ""], [8, ...(client === db ? ["3", "5", "7"] : ["51", "53", "55"])]);
       for (const [field, value] of Object.entries(found)) t.equal([client.hget("odd", field), client.hget("odd", field + "x".repeat(30))], [value, null]);
     }
-    t.equal((await db.portable().binary().hgetall("odd"))["\uDCFF"], bytes(48));
+    t.equal((await db.asyncClient().binary().hgetall("odd"))["\uDCFF"], bytes(48));
     t.equal(bin.set("k", "v"), "OK");
     bin.rpush("l", bytes(1), bytes(2));
     t.equal(bin.lrange("l", 0, -1), [bytes(1), bytes(2)]);
@@ -101,7 +101,7 @@ export default (test) => {
 
   test("what closes the connection of a browser spares a client in this program", async (t) => {
     const db = await t.open();
-    const portable = db.portable();
+    const portable = db.asyncClient();
     for (const words of [["POST"], ["post", "/", "HTTP/1.1"], ["Host:", "localhost"]]) {
       t.throws(() => db.call(...words), { code: "ERR", message: /unknown command/ });
       await t.rejects(portable.call(...words), { code: "ERR", message: /unknown command/ });
@@ -114,7 +114,7 @@ export default (test) => {
     db.rpush("l", "a", "é", 3);
     const dump = db.dump("l");
     t.ok(dump instanceof Uint8Array);
-    t.equal(await db.portable().dump("l"), dump);
+    t.equal(await db.asyncClient().dump("l"), dump);
     t.equal(db.binary().pipeline().dump("l").exec(), [dump]);
     t.throws(() => db.pipeline().dump("l"), { name: "TypeError", message: /binary/ });
     t.equal(db.restore("copy", 0, dump), "OK");
@@ -543,14 +543,14 @@ export default (test) => {
   test("a bug in the engine ends this database, tells everybody who waits, and leaves others alone", async (t) => {
     const db = await t.open({ config: { "enable-debug-command": "yes" } });
     const other = await t.open();
-    const wait = db.portable().blpop("q", 0);
+    const wait = db.asyncClient().blpop("q", 0);
     const sub = db.subscribe("c");
     const message = sub.next();
     t.throws(() => db.call("DEBUG", "PANIC"), { name: "EngineLostError", message: /DEBUG PANIC/ });
     await t.rejects(wait, { name: "EngineLostError" });
     await t.rejects(message, { name: "EngineLostError" });
     t.throws(() => db.get("k"), { name: "EngineLostError" });
-    await t.rejects(db.portable().get("k"), { name: "EngineLostError" });
+    await t.rejects(db.asyncClient().get("k"), { name: "EngineLostError" });
     t.equal(db.closed, true);
     db.close();
     t.throws(() => db.get("k"), { name: /EngineLostError|ClosedError/ });

@@ -286,7 +286,7 @@ export default (test) => {
 
   test("the async client reads from the cache too, and sees every change", async (t) => {
     const db = await t.open();
-    const client = db.portable();
+    const client = db.asyncClient();
     const changes = [
       [() => db.set("k", "a"), "a"],
       [() => client.append("k", "b"), "ab"],

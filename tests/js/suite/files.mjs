@@ -124,7 +124,7 @@ export default (test) => {
     const [db, other] = [await t.open(), await t.open()];
     fill(db);
     const file = joined(exportRdb(db));
-    const portable = other.portable();
+    const portable = other.asyncClient();
     const waiting = portable.blpop("list", 0);
     let goOn;
     const held = new Promise((done) => (goOn = done));

@@ -5,7 +5,7 @@ const ORDER = { id: 1, paid: false, note: "é", items: [{ count: 1 }, { count: 2
 
 const CLIENTS = {
   sync: (db) => db,
-  async: (db) => db.portable(),
+  async: (db) => db.asyncClient(),
   binary: (db) => db.binary(),
 };
 
@@ -53,7 +53,7 @@ export default (test) => {
     const db = await t.open();
     for (const value of [undefined, NaN, 1n, new Map(), new Uint8Array(1), { a: [undefined] }, { a: () => 1 }]) {
       t.throws(() => typedJson(db).set("doc", "$", value), { name: "TypeError" });
-      await t.rejects(typedJson(db.portable()).set("doc", "$", value), { name: "TypeError" });
+      await t.rejects(typedJson(db.asyncClient()).set("doc", "$", value), { name: "TypeError" });
     }
     t.throws(() => typedJson(db).set("doc", ".", 1), { name: "TypeError" });
     t.equal(db.dbsize(), 0);

@@ -27,7 +27,7 @@ function manualLoader() {
 const settle = (t) => t.pause(0);
 
 export default (test) => {
-  for (const [kind, clientOf] of Object.entries({ sync: (db) => db.client(), async: (db) => db.portable() })) {
+  for (const [kind, clientOf] of Object.entries({ sync: (db) => db.client(), async: (db) => db.asyncClient() })) {
     test(`a key is followed through writes, expiry, and FLUSHDB or SWAPDB (${kind})`, async (t) => {
       const db = await t.open();
       db.set("key", "first");
@@ -79,7 +79,7 @@ export default (test) => {
 
   test("an import updates the stores, with and without replace", async (t) => {
     const [db, source] = [await t.open(), await t.open()];
-    const key = observe(t, liveKey(db.portable(), "key"));
+    const key = observe(t, liveKey(db.asyncClient(), "key"));
     await key.shows(null);
     for (const [value, options] of Object.entries({ imported: {}, replaced: { replace: true } })) {
       source.set("key", value);
@@ -90,7 +90,7 @@ export default (test) => {
 
   test("500 stores share one connection and batch their reads", async (t) => {
     const db = await t.open();
-    const client = db.portable();
+    const client = db.asyncClient();
     const before = connections(db);
     const stores = Array.from({ length: 500 }, (_, at) => observe(t, liveKey(client, `key:${at}`)));
     await settle(t);
@@ -117,7 +117,7 @@ export default (test) => {
   test("a store without subscribers forgets its value", async (t) => {
     const db = await t.open();
     db.set("token", "secret");
-    for (const store of [liveKey(db.portable(), "token"), liveWrap(createCache(db), "user", () => "secret")]) {
+    for (const store of [liveKey(db.asyncClient(), "token"), liveWrap(createCache(db), "user", () => "secret")]) {
       const { shows, unsubscribe } = observe(t, store);
       await shows("secret");
       unsubscribe();
@@ -143,7 +143,7 @@ export default (test) => {
   test("a change during a slow read causes another read", async (t) => {
     const db = await t.open();
     const { pending, load } = manualLoader();
-    const key = observe(t, liveKey(db.portable(), "key", { read: load }));
+    const key = observe(t, liveKey(db.asyncClient(), "key", { read: load }));
     await t.until(() => pending.length === 1);
     db.set("key", "new");
     await settle(t);

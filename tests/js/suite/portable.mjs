@@ -2,7 +2,7 @@
 export default (test) => {
   test("a wait that is aborted rejects; where nobody looks at it, or only later, nothing else happens", async (t) => {
     const db = await t.open();
-    const jobs = db.portable();
+    const jobs = db.asyncClient();
     // In Node and Deno a rejection that nobody sees would end this program.
     void jobs.blpop("queue", 0, { signal: AbortSignal.timeout(20) });
     void jobs.blpop("queue", 0, { signal: AbortSignal.abort() });
@@ -17,8 +17,8 @@ export default (test) => {
 
   test("the same methods as promises, in the order of the calls", async (t) => {
     const db = await t.open();
-    const p = db.portable();
-    t.ok(p === db.portable());
+    const p = db.asyncClient();
+    t.ok(p === db.asyncClient());
     const replies = await Promise.all([p.set("k", 1), p.incr("k"), p.get("k"), p.hset("h", { a: 1 }), p.hgetall("h"), p.zadd("z", { score: 1, member: "m" })]);
     t.equal(replies, ["OK", 2, "2", 1, { a: "1" }, 1]);
     t.equal(await p.zrange("z", 0, -1, { withscores: true }), [["m", 1]]);
@@ -34,7 +34,7 @@ export default (test) => {
 
   test("pipelines and transactions", async (t) => {
     const db = await t.open();
-    const p = db.portable();
+    const p = db.asyncClient();
     t.equal(await p.pipeline().set("a", 1).incr("a").exec(), ["OK", 2]);
     t.equal(await p.multi().incr("a").get("a").exec(), [3, "3"]);
     await t.rejects(p.pipeline().lpush("a", 1).exec(), { code: "WRONGTYPE" });
@@ -46,7 +46,7 @@ export default (test) => {
   });
 
   test("scripts: in the order of the calls, whether the server knows them or not", async (t) => {
-    const db = (await t.open()).portable();
+    const db = (await t.open()).asyncClient();
     const add = db.script("return redis.call('APPEND', KEYS[1], ARGV[1]) .. redis.call('GET', KEYS[1])", { keys: 1 });
     t.equal(await Promise.all([add("a", "x"), db.append("a", "-"), add("a", "y")]), ["1x", 2, "3x-y"]);
     await db.scriptFlush();
@@ -57,7 +57,7 @@ export default (test) => {
 
   test("transaction: from the start again when others were quicker", async (t) => {
     const db = await t.open();
-    const p = db.portable();
+    const p = db.asyncClient();
     await p.select(2);
     await p.set("n", 0);
     let runs = 0;
@@ -80,7 +80,7 @@ export default (test) => {
 
   test("waits: served when somebody pushes, first come first served, everybody else goes on", async (t) => {
     const db = await t.open();
-    const p = db.portable();
+    const p = db.asyncClient();
     const first = p.blpop("q", 0);
     const second = p.blpop(["other", "q"], 0);
     t.equal(await p.ping(), "PONG");
@@ -116,7 +116,7 @@ export default (test) => {
 
   test("waits: give up in time, with nothing else going on", async (t) => {
     const db = await t.open();
-    const p = db.portable();
+    const p = db.asyncClient();
     t.equal(await p.blpop("q", 0.05), null);
     t.equal(await Promise.all([p.bzpopmin("z", 0.03), p.blmove("a", "b", "LEFT", "LEFT", 0.06)]), [null, null]);
     db.rpush("q", "x");
@@ -126,7 +126,7 @@ export default (test) => {
   test("waits: time out at their deadline and not before", async (t) => {
     let time = 1_800_000_000_000;
     const db = await t.open({ now: () => time });
-    const [short, long] = [db.portable().blpop("a", 0.05), db.portable().blpop("b", 0.06)];
+    const [short, long] = [db.asyncClient().blpop("a", 0.05), db.asyncClient().blpop("b", 0.06)];
     await t.until(() => /blocked_clients:2/.test(db.info("clients")));
     time += 55;
     t.equal(await short, null);
@@ -136,15 +136,15 @@ export default (test) => {
 
   test("waits: a signal ends them, in the engine too", async (t) => {
     const db = await t.open();
-    const p = db.portable();
+    const p = db.asyncClient();
     const controller = new AbortController();
     const reason = new Error("changed my mind");
     const given = p.blpop("q", 0, { signal: controller.signal });
     const patient = p.blpop("q", 0);
-    const sessions = db.instance.figures().sessions;
+    const sessions = db.instance.stats().sessions;
     controller.abort(reason);
     t.ok((await t.rejects(given, { message: "changed my mind" })) === reason);
-    t.equal(db.instance.figures().sessions, sessions - 1);
+    t.equal(db.instance.stats().sessions, sessions - 1);
     db.rpush("q", "for the patient");
     t.equal(await patient, ["q", "for the patient"]);
     db.rpush("q", "for nobody");
@@ -161,7 +161,7 @@ export default (test) => {
 
   test("waits: in the database that is selected", async (t) => {
     const db = await t.open();
-    const p = db.portable();
+    const p = db.asyncClient();
     await p.select(5);
     const wait = p.blpop("q", 0);
     await p.multi().select(6).exec();
@@ -179,22 +179,22 @@ export default (test) => {
 
   test("waits: many, on sessions that are used again", async (t) => {
     const db = await t.open();
-    const p = db.portable();
+    const p = db.asyncClient();
     const waits = Array.from({ length: 50 }, (_, index) => p.blpop(`q${index}`, 0));
     for (let i = 49; i >= 0; i--) db.rpush(`q${i}`, i);
     t.equal((await Promise.all(waits)).map(([, item]) => Number(item)), Array.from({ length: 50 }, (_, index) => index));
-    await t.until(() => db.instance.figures().sessions <= 12, "idle sessions were not closed");
+    await t.until(() => db.instance.stats().sessions <= 12, "idle sessions were not closed");
     for (let i = 0; i < 20; i++) {
       const wait = p.blpop("q", 0);
       db.rpush("q", i);
       t.equal(await wait, ["q", String(i)]);
     }
-    t.ok(db.instance.figures().sessions <= 12);
+    t.ok(db.instance.stats().sessions <= 12);
   });
 
   test("waits: unblocked from elsewhere", async (t) => {
     const db = await t.open();
-    const p = db.portable();
+    const p = db.asyncClient();
     const blocked = () => Number(/id=(\d+) [^\n]*cmd=blpop/.exec(db.clientList())[1]);
     const timedOut = p.blpop("q", 0);
     t.equal(db.clientUnblock(blocked()), 1);
@@ -209,7 +209,7 @@ export default (test) => {
     const done = [];
     const stop = new AbortController();
     const worker = async (name) => {
-      const client = db.portable().client();
+      const client = db.asyncClient().client();
       try {
         for (;;) {
           const [, job] = await client.blpop("jobs", 0, { signal: stop.signal });
@@ -233,7 +233,7 @@ export default (test) => {
 
   test("close: ends this client and its waits, not the database", async (t) => {
     const db = await t.open();
-    const p = db.portable().client();
+    const p = db.asyncClient().client();
     const wait = p.blpop("q", 0);
     const binary = p.binary().blpop("q", 0);
     await p.close();
@@ -244,8 +244,8 @@ export default (test) => {
     await t.rejects(p.subscribe("c"), { name: "ClosedError" });
     db.rpush("q", "x");
     t.equal(db.llen("q"), 1);
-    const last = db.portable().blpop("other", 0);
-    const further = db.portable().client().blpop("other", 0);
+    const last = db.asyncClient().blpop("other", 0);
+    const further = db.asyncClient().client().blpop("other", 0);
     db.close();
     await t.rejects(last, { name: "ClosedError" });
     await t.rejects(further, { name: "ClosedError" });
@@ -253,7 +253,7 @@ export default (test) => {
 
   test("iterators and subscriptions", async (t) => {
     const db = await t.open();
-    const p = db.portable();
+    const p = db.asyncClient();
     db.mset(Object.fromEntries(Array.from({ length: 1000 }, (_, index) => [`k${index}`, index])));
     db.hset("hash", { a: 1, b: 2 });
     db.zadd("zset", 1.5, "m");
@@ -277,7 +277,7 @@ export default (test) => {
   test("closing a client ends its subscriptions and no others", async (t) => {
     const db = await t.open();
     db.subscribe("news");
-    for (const client of [db.client(), db.portable().client()]) {
+    for (const client of [db.client(), db.asyncClient().client()]) {
       const subscriptions = [await client.subscribe("news"), await client.binary().psubscribe("n*")];
       await client.close();
       t.equal(db.publish("news", "hello"), 1);
@@ -287,9 +287,9 @@ export default (test) => {
 
   test("who subscribes is told when it holds", async (t) => {
     const db = await t.open();
-    for (const client of [db, db.portable()]) {
+    for (const client of [db, db.asyncClient()]) {
       let begun = 0;
-      const subscription = await client.psubscribe(["a*", "b*"], () => {}, { begun: () => begun++ });
+      const subscription = await client.psubscribe(["a*", "b*"], () => {}, { onSubscribe: () => begun++ });
       await t.until(() => begun > 0);
       await t.pause(1);
       t.equal(begun, 1);

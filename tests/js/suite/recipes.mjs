@@ -31,7 +31,7 @@ export default (test) => {
   async function timed(t) {
     const clock = { now: 1_800_000_000_000 };
     const db = await t.open({ now: () => clock.now });
-    return { clock, db: db.portable() };
+    return { clock, db: db.asyncClient() };
   }
 
   test("sessions: use extends them, and a late write does not recreate them", async (t) => {
@@ -51,7 +51,7 @@ export default (test) => {
   });
 
   test("leaderboard: the top players, and a player's neighbours", async (t) => {
-    const board = leaderboard((await t.open()).portable());
+    const board = leaderboard((await t.open()).asyncClient());
     for (const [at, player] of ["ada", "bob", "cem", "dan", "eva"].entries()) await board.add(player, 50 - at);
     t.equal(await board.add("eva", 100), 146);
     t.equal(await board.top(2), [
@@ -170,15 +170,15 @@ export default (test) => {
   });
 
   test("redlock: a permanent error of the majority is thrown", async (t) => {
-    const db = (await t.open()).portable();
+    const db = (await t.open()).asyncClient();
     await db.set("redlock:{report}:fence", "not a number");
     const error = await redlock([db], { timeout: 600_000 })("report").catch((error) => error);
     t.equal([error.name, await db.exists("redlock:{report}")], ["ReplyError", 0]);
   });
 
   test("redlock: a majority decides, and fencing tokens always increase", async (t) => {
-    const databases = await Promise.all([1, 2, 3].map(async () => (await t.open()).portable()));
-    const lock = redlock(databases, { ttl: 600_000, patience: 600_000 });
+    const databases = await Promise.all([1, 2, 3].map(async () => (await t.open()).asyncClient()));
+    const lock = redlock(databases, { ttl: 600_000, timeout: 600_000 });
     const fences = [];
     // None of the databases has the scripts cached.
     for (const db of databases) await db.scriptFlush();
@@ -187,7 +187,7 @@ export default (test) => {
       const reachable = databases.map((db, at) =>
         at === away % 3 ? { script: () => () => Promise.reject(new Error("it is away")) } : db,
       );
-      const held = await redlock(reachable, { ttl: 600_000, patience: 600_000 })("report");
+      const held = await redlock(reachable, { ttl: 600_000, timeout: 600_000 })("report");
       fences.push(held.fence);
       t.equal(await lock("report"), null);
       await held.release();
@@ -203,18 +203,18 @@ export default (test) => {
   });
 
   test("redlock: a database that never answers does not stop it", async (t) => {
-    const databases = await Promise.all([1, 2].map(async () => (await t.open()).portable()));
+    const databases = await Promise.all([1, 2].map(async () => (await t.open()).asyncClient()));
     const hung = { script: () => () => new Promise(() => {}) };
     const lock = redlock([...databases, hung], { ttl: 600_000, timeout: 100 });
     let held;
     await t.until(async () => (held = await lock("report")));
     await held.release();
     t.equal(await databases[0].exists("redlock:{report}"), 0);
-    t.equal(await redlock([databases[0], hung, hung], { ttl: 600_000, patience: 10 })("report"), null);
+    t.equal(await redlock([databases[0], hung, hung], { ttl: 600_000, timeout: 10 })("report"), null);
   });
 
   test("work queue: a job survives a crashed worker, and a job that throws is retried", async (t) => {
-    const db = (await t.open()).portable();
+    const db = (await t.open()).asyncClient();
     const jobs = workQueue(db, { visibilityTimeout: 1 });
     await jobs.add({ n: 1 });
     // A worker that took a job and then crashed.
@@ -236,8 +236,8 @@ export default (test) => {
   });
 
   test("work queue: many failing jobs do not starve a later one", async (t) => {
-    const db = (await t.open()).portable();
-    const jobs = workQueue(db, { patience: 100 });
+    const db = (await t.open()).asyncClient();
+    const jobs = workQueue(db, { visibilityTimeout: 100 });
     for (let n = 1; n <= 11; n++) await jobs.add({ n });
     await db.xgroupCreate("jobs", "workers", "0");
     await db.xreadgroup("workers", "dead", { jobs: ">" });
@@ -257,7 +257,7 @@ export default (test) => {
   });
 
   test("work queue: a worker survives a lost delivery and a flush, and stops when its client closes", async (t) => {
-    const db = (await t.open()).portable();
+    const db = (await t.open()).asyncClient();
     const client = db.client();
     const jobs = workQueue(losingReply(client, "xreadgroup", Boolean), { visibilityTimeout: 20 });
     const seen = [];
@@ -272,7 +272,7 @@ export default (test) => {
   });
 
   test("chat: a listener without history gets only new messages, even after a lost reply", async (t) => {
-    const db = (await t.open()).portable();
+    const db = (await t.open()).asyncClient();
     const room = chatRoom(losingReply(db, "xread"));
     await room.say("ada", "old");
     const first = room.listen(new AbortController().signal, 0).next();
@@ -282,7 +282,7 @@ export default (test) => {
   });
 
   test("chat: a listener gets the history and then new messages", async (t) => {
-    const db = (await t.open()).portable();
+    const db = (await t.open()).asyncClient();
     const room = chatRoom(db);
     for (const text of ["one", "two", "three"]) await room.say("ada", text);
     const [heard, over] = [[], new AbortController()];
@@ -298,7 +298,7 @@ export default (test) => {
   });
 
   test("pipeline: many keys in few round trips", async (t) => {
-    const db = (await t.open()).portable();
+    const db = (await t.open()).asyncClient();
     for (let i = 0; i < 5; i += 2) await db.hset(`user:${i}`, { n: i });
     t.equal(
       await readAll(

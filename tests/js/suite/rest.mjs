@@ -339,9 +339,9 @@ export default (test) => {
   test("sessions come and go with their requests", async (t) => {
     const { ask, db } = await client(t);
     await ask("/get/a");
-    const before = db.instance.figures().sessions;
+    const before = db.instance.stats().sessions;
     for (let i = 0; i < 50; i++) await ask(i % 2 ? "/get/a" : "/pipeline", i % 2 ? {} : { body: [["MULTI"], ["GET", "a"]] });
-    t.equal(db.instance.figures().sessions, before);
+    t.equal(db.instance.stats().sessions, before);
   });
 
   test("subscriptions as server-sent events", async (t) => {

@@ -20,7 +20,7 @@ function door(client, listen = client) {
 }
 
 export default (test) => {
-  const doors = { "in-process": (db) => db, portable: (db) => db.portable() };
+  const doors = { "in-process": (db) => db, portable: (db) => db.asyncClient() };
   for (const [name, client] of Object.entries(doors)) {
     for (const [part, run] of Object.entries(parts)) {
       // Its workers wait for jobs, which only the portable client does: no test rather than one that cannot fail.

@@ -73,7 +73,7 @@ export default (test) => {
       t.ok(sameBytes(db.binary().get(key), bytes), `MSET of text ${index}`);
       db.set(key, text);
       t.ok(sameBytes(db.binary().get(key), bytes), `SET of text ${index}`);
-      const read = [db.get(key), ...db.mget(key, "next"), await db.portable().get(key)];
+      const read = [db.get(key), ...db.mget(key, "next"), await db.asyncClient().get(key)];
       t.ok(
         read.every((value) => value === expected),
         `reads of text ${index}`,

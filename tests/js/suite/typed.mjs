@@ -49,7 +49,7 @@ const VALUES = [
 export default (test) => {
   function onBoth(name, body) {
     test(`${name} (sync)`, async (t) => body(t, await t.open()));
-    test(`${name} (async)`, async (t) => body(t, (await t.open()).portable()));
+    test(`${name} (async)`, async (t) => body(t, (await t.open()).asyncClient()));
   }
 
   onBoth("every value comes back with its type", async (t, db) => {
@@ -137,7 +137,7 @@ export default (test) => {
     t.equal(typed(db.binary()).get("key"), [1]);
     t.ok(typed(db) === typed(db));
     t.throws(() => typed(db).set("key", undefined), { name: "TypeError" });
-    await t.rejects(typed(db.portable()).set("key", undefined), { name: "TypeError" });
+    await t.rejects(typed(db.asyncClient()).set("key", undefined), { name: "TypeError" });
     t.throws(() => typed(Promise.resolve(db)), { message: /await/ });
   });
 

@@ -29,7 +29,7 @@ export function frozen({ browser, url, only = [] }) {
       });
     };
     const call = (page, ...args) => page.evaluate((args) => window.call(...args), args);
-    const leads = (page) => page.evaluate(() => window.db.isLeading);
+    const leads = (page) => page.evaluate(() => window.db.isLeader);
     const timed = (page, ...args) =>
       page.evaluate(async (args) => {
         const begun = performance.now();

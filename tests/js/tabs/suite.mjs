@@ -27,7 +27,7 @@ const states = (pages) =>
       const state = page.evaluate(async () => {
         const { held, pending } = await navigator.locks.query();
         const names = (locks) => locks.map(({ name, mode }) => `${name} ${mode}`);
-        return JSON.stringify({ me: window.me, joined: !!window.db, leads: window.db?.isLeading, held: names(held), pending: names(pending) });
+        return JSON.stringify({ me: window.me, joined: !!window.db, leads: window.db?.isLeader, held: names(held), pending: names(pending) });
       });
       const told = await Promise.race([state, sleep(2000).then(() => "no answer")]).catch((error) => error.message);
       return `page ${index} at ${page.url()}: ${told}`;
@@ -319,7 +319,7 @@ export function tabs({ context, url, clear, crash, only = [] }) {
         });
         await sleep(100);
         await leader.close();
-        await pages[0].waitForFunction(() => window.db.isLeading);
+        await pages[0].waitForFunction(() => window.db.isLeader);
         await sleep(50);
         times.push(await pages[0].evaluate(async () => ((window.stop = true), await window.running, window.gap)));
       }

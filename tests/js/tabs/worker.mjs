@@ -8,7 +8,7 @@ const answer = (port) => async ({ data: [id, command, ...args] }) => {
     if (command === "join") {
       const module = await WebAssembly.compileStreaming(fetch("/cachelet.wasm"));
       db = await openShared(args[0], { module, storage: indexedDB(args[0], { durability: "relaxed" }) });
-      port.postMessage([id, db.isLeading]);
+      port.postMessage([id, db.isLeader]);
     } else port.postMessage([id, await db.call(command, ...args)]);
   } catch (error) {
     port.postMessage([id, String(error)]);

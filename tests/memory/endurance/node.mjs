@@ -93,7 +93,13 @@ export async function startInNode(workload, profile, keys) {
   let now = Date.UTC(2030, 0);
   const db = await open({ ...options, seed: [1, 2], ...(workload.manualClock && { now: () => now }) });
   defer(() => db.close());
-  const operation = await workload.start({ db, client: db.portable(), keys, advance: (ms) => void (now += ms), defer });
+  const operation = await workload.start({
+    db,
+    client: db.asyncClient(),
+    keys,
+    advance: (ms) => void (now += ms),
+    defer,
+  });
   const clients = () => infoField(db, "clients", "connected_clients");
   const initialClients = clients();
   let peak = 0;

@@ -97,7 +97,7 @@ export const recipes = {
     async start({ client, keys, defer }) {
       const others = [await open(), await open()];
       for (const db of others) defer(() => db.close());
-      const acquire = redlock([client, ...others.map((db) => db.portable())]);
+      const acquire = redlock([client, ...others.map((db) => db.asyncClient())]);
       return async (index) => {
         const lock = await acquire(`job:${index % keys}`);
         assert.equal(lock?.fence, Math.floor(index / keys) + 1);

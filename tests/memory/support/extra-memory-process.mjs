@@ -127,7 +127,7 @@ async function save() {
   const db = await openFilled({ storage: sampledFiles(), config: { ...NO_AUTOMATIC_SNAPSHOTS, appendonly: "no" } });
   const before = wasmUsage(db);
   meter.start();
-  await db.portable().save();
+  await db.asyncClient().save();
   const results = meter.stop([db, before]);
   await db.close();
   return results;

@@ -38,7 +38,7 @@ function untilNoSnapshotRuns(simulation, db, write) {
 
 export async function save(simulation, db) {
   await untilNoSnapshotRuns(simulation, db);
-  assert.equal(await simulation.finish("SAVE", db.portable().save()), "OK");
+  assert.equal(await simulation.finish("SAVE", db.asyncClient().save()), "OK");
 }
 
 export async function backgroundSave(simulation, db, write) {

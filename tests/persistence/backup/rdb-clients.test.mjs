@@ -34,7 +34,7 @@ async function serve(t, options) {
 }
 
 const connectTo = (t, { port }) => closing(t, connect(`redis://127.0.0.1:${port}`));
-const asyncClient = async (t, options) => (await closing(t, open(options))).portable();
+const asyncClient = async (t, options) => (await closing(t, open(options))).asyncClient();
 const failureOf = (promise) => promise.then(() => assert.fail("the import succeeded"), checkImportError);
 const checkImportError = (error) => (error instanceof ImportError ? error : Promise.reject(error));
 const libraryNames = (db) => db.call("FUNCTION", "LIST").map((entry) => entry.library_name);
@@ -95,14 +95,14 @@ test("the file is read only a few megabytes ahead of the target, however well it
   const db = await closing(t, open());
   let lead = 0;
   const onProgress = ({ bytes }) => (lead = Math.max(lead, (400 * bytes) / file.length - db.dbsize()));
-  await importRdb(db.portable(), file, { onProgress, module });
+  await importRdb(db.asyncClient(), file, { onProgress, module });
   assert.equal(db.dbsize(), 400);
   assert.ok(lead < 120, `${lead} keys were waiting`);
 });
 
 test("a corrupt file or a failing source reports the keys that were imported, and loads no library", async (t) => {
   const db = await closing(t, open());
-  const small = await failureOf(importRdb(db.portable(), corrupt(fileOf((source) => source.set("a", 1)))));
+  const small = await failureOf(importRdb(db.asyncClient(), corrupt(fileOf((source) => source.set("a", 1)))));
   assert.match(small.message, /checksum.*Nothing was imported$/);
   assert.equal(db.dbsize(), 0);
 
@@ -112,7 +112,7 @@ test("a corrupt file or a failing source reports the keys that were imported, an
     throw cause;
   }
   for (const source of [corrupt(many), failing()]) {
-    const error = await failureOf(importRdb(db.portable(), source, { replace: true }));
+    const error = await failureOf(importRdb(db.asyncClient(), source, { replace: true }));
     assert.ok(db.dbsize() > 0);
     assert.deepEqual(error.imported, { keys: db.dbsize(), functions: 0, unconfirmed: 0 });
     assert.ok(error.message.endsWith(`. ${db.dbsize()} keys were imported`), error.message);
@@ -153,17 +153,17 @@ test("replace overwrites a function library in a database without keys", async (
 
 test("a full target stops the import, and one that evicts fails it", async (t) => {
   const db = await closing(t, open({ config: { maxmemory: "4mb" } }));
-  const full = await failureOf(importRdb(db.portable(), many));
+  const full = await failureOf(importRdb(db.asyncClient(), many));
   assert.deepEqual([full.cause.code, full.imported.keys], ["OOM", db.dbsize()]);
   assert.match(full.message, /^key "key:\d+" of database 0: OOM.* keys were imported$/);
 
   db.flushall();
   const large = fileOf((source) => addLargeKey(source, "list", 5 * MB));
-  assert.match((await failureOf(importRdb(db.portable(), large))).message, /OOM.*Nothing was imported$/);
+  assert.match((await failureOf(importRdb(db.asyncClient(), large))).message, /OOM.*Nothing was imported$/);
   assert.equal(db.dbsize(), 0);
 
   db.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru");
-  const evicting = await failureOf(importRdb(db.portable(), many));
+  const evicting = await failureOf(importRdb(db.asyncClient(), many));
   assert.ok(evicting.message.includes(`at least ${MANY - db.dbsize()} of the imported keys`), evicting.message);
   assert.deepEqual(evicting.imported, { keys: MANY, functions: 1, unconfirmed: 0 });
 });
@@ -247,9 +247,9 @@ test("a wrong argument is a TypeError that names what is accepted", async (t) =>
     await assert.rejects(importRdb(wrong, many), expected);
     await assert.rejects(importParts(wrong, [many]), expected);
   }
-  assert.throws(() => importRdbSync(db.portable(), many), expect(/An async client needs importRdb/));
+  assert.throws(() => importRdbSync(db.asyncClient(), many), expect(/An async client needs importRdb/));
   assert.throws(() => importRdbSync(db, new Blob([]).stream()), expect(/a Uint8Array or an iterable/));
-  for (const client of [db, db.portable()]) {
+  for (const client of [db, db.asyncClient()]) {
     for (const wrong of [undefined, "dump.rdb", new ArrayBuffer(8), new Response("")])
       await assert.rejects(importRdb(client, wrong), expect(/expects the file as a Uint8Array or/));
     await assert.rejects(importRdb(client, ["REDIS"]), expect(/must be a Uint8Array\. Got string/));

@@ -28,7 +28,7 @@ export async function verify(directory, options) {
         [id(2), id(0)],
       );
     }
-    await db.portable().save();
+    await db.asyncClient().save();
     await db.close();
   }
   return problems;

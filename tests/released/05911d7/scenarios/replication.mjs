@@ -27,7 +27,7 @@ export async function create(directory) {
 export async function verify(directory) {
   const { problems, same } = comparison();
   const { master, replica } = await start(directory);
-  await replica.portable().rpush("list", "new");
+  await replica.asyncClient().rpush("list", "new");
   same("list", replica.lrange("list", 0, -1), ["replicated", "new"]);
   same("resynchronization", master.call("INFO", "stats").match(/sync_(?:full|partial_ok):\d+/g), [
     "sync_full:0",
