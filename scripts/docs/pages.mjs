@@ -5,8 +5,6 @@ import { dirname, join, posix, sep } from "node:path";
 import { Advice, filesBelow, root } from "../shell.mjs";
 import { withCharts } from "./charts.mjs";
 import { component, parseTables, parseTranscripts, withoutCode } from "./markdown.mjs";
-import { redirectScript } from "./playground.mjs";
-import { movedPages, redirectsOf } from "./redirects.mjs";
 
 /** @typedef {{ text: string, items: { text: string, link: string }[] }} Section */
 
@@ -43,9 +41,8 @@ export function navigation(readme, pages) {
 /**
  * Turns the README's title and first sentence into a headline.
  * @param {string} readme
- * @param {string} base
  */
-function frontPage(readme, base) {
+function frontPage(readme) {
   const [, name, sentence, rest] = /^# (.+)\n+([^]+?\.)\s+([^]*)/.exec(readme) ?? [];
   if (!name) throw new Advice("README.md must start with a title and a sentence.");
   const description = sentence.replaceAll("\n", " ").replace(/\]\([^)]*\)|[[`*]/g, "");
@@ -54,8 +51,7 @@ function frontPage(readme, base) {
     { text: "Playground", link: "/console/", target: "_self", theme: "alt" },
     { text: "API reference", link: "/api/", theme: "alt" },
   ];
-  const head = [["script", {}, redirectScript(base)]];
-  const frontMatter = { layout: "home", hero: { name, tagline: description, actions }, head };
+  const frontMatter = { layout: "home", hero: { name, tagline: description, actions } };
   return { name, description, markdown: `---\n${JSON.stringify(frontMatter)}\n---\n\n${rest}` };
 }
 
@@ -94,9 +90,8 @@ function sourceListing(path) {
 /**
  * Writes the pages into `folder`, with the files to which they link.
  * @param {string} folder
- * @param {string} base
  */
-export function writePages(folder, base) {
+export function writePages(folder) {
   const pages = filesBelow(join(root, "docs"))
     .filter((file) => file.endsWith(".md"))
     .map((file) => `docs/${file.replaceAll(sep, "/")}`);
@@ -123,10 +118,9 @@ export function writePages(folder, base) {
     // A page without sections has no outline, so its tables get that space.
     const frontMatter = /^## /m.test(markdown) ? "" : "---\naside: false\n---\n\n";
     const content = page === "docs/benchmarks.md" ? withCharts(markdown) : markdown;
-    write(page, frontMatter + content + redirectsOf(posix.basename(page)));
+    write(page, frontMatter + content);
   }
-  for (const { name, markdown } of movedPages()) write(`docs/${name}`, markdown);
-  const { name, description, markdown } = frontPage(withConsoles(withSiteLinks("README.md", readme, publish)), base);
+  const { name, description, markdown } = frontPage(withConsoles(withSiteLinks("README.md", readme, publish)));
   write("index.md", markdown);
   return { name, description, sidebar };
 }

@@ -2,11 +2,10 @@
 // Builds the documentation site. It prepares Markdown in target/docs-build/site, and VitePress renders it.
 //
 //   index.html    README.md, below a headline
-//   docs/         the pages of docs/, and redirects from their old addresses
+//   docs/         the pages of docs/
 //   examples/ …   the other files to which those pages link, as source listings
 //   api/          the API reference, from the declarations in dist/
 //   console/      the playground, which is a copy of dist/site
-//   element.js …  the files of a host that had dist/site at its root: see playground.mjs
 import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Advice, exclusively, root, run, withProgress } from "../shell.mjs";
@@ -40,7 +39,7 @@ export async function buildSite({ base, out = OUT }) {
     await installTools();
     rmSync(SOURCES, { recursive: true, force: true });
     cpSync(join(root, "scripts/docs/vitepress"), join(SOURCES, ".vitepress"), { recursive: true });
-    const manual = writePages(SOURCES, base);
+    const manual = writePages(SOURCES);
     const api = await withProgress("generating the API reference", () => writeApi(join(SOURCES, "api")));
     writeFileSync(join(SOURCES, ".vitepress/site.json"), JSON.stringify({ ...manual, api, base, out }));
 

@@ -11,7 +11,6 @@ import { CHARTS, withCharts } from "../../scripts/docs/charts.mjs";
 import { assertLinks } from "../../scripts/docs/links.mjs";
 import { parseTables, parseTranscripts } from "../../scripts/docs/markdown.mjs";
 import { navigation } from "../../scripts/docs/pages.mjs";
-import { MOVED, WHOLE_PAGE } from "../../scripts/docs/redirects.mjs";
 import { buildSite, normalizeBase } from "../../scripts/docs/site.mjs";
 import { root } from "../../scripts/shell.mjs";
 import { launch } from "../js/chromium.mjs";
@@ -28,11 +27,9 @@ process.once("exit", () => rmSync(work, { recursive: true, force: true }));
 const out = join(work, "site");
 await buildSite({ base: BASE, out });
 
-/** The folder that the static host serves at BASE. */
-let deployed = out;
 const server = createServer(async (request, response) => {
   const path = new URL(request.url, "http://host").pathname.replace(/\/$/, "/index.html");
-  const body = path.startsWith(BASE) && (await readFile(join(deployed, path.slice(BASE.length))).catch(() => false));
+  const body = path.startsWith(BASE) && (await readFile(join(out, path.slice(BASE.length))).catch(() => false));
   if (!body) return response.writeHead(404).end();
   response.writeHead(200, { "content-type": TYPES[extname(path)] ?? "application/octet-stream" }).end(body);
 });
@@ -110,22 +107,6 @@ pageTest("the front page leads to the guides, whose navigation has every page", 
   await page.locator("#course a").first().waitFor();
   await page.locator("#more").getByRole("link", { name: "Docs" }).click();
   await page.locator(".VPHero").waitFor();
-});
-
-pageTest("the addresses of moved pages and sections lead to their new places", async (page) => {
-  const assertForwards = async (from, target) => {
-    await page.goto("about:blank");
-    await page.goto(site + from, { waitUntil: "commit" });
-    await page.waitForURL(`${site}docs/${target.replace(".md", ".html")}`);
-  };
-  for (const [name, targets] of Object.entries(MOVED))
-    for (const [anchor, target] of Object.entries(targets))
-      await assertForwards(pathOf(name) + (anchor === WHOLE_PAGE ? "" : `#${anchor}`), target);
-  await assertForwards("docs/sentinel.html#setup", "replication.md#sentinel");
-
-  await visit(page, "docs/cloudflare.html#memory");
-  await page.locator("h2#memory").waitFor();
-  assert.equal(page.url(), `${site}docs/cloudflare.html#memory`);
 });
 
 pageTest("search finds guides and declarations", async (page) => {
@@ -267,55 +248,24 @@ pageTest("a console loads on demand, runs its transcript, and lets the reader ed
   await enter(frame, "INCRBY docs-test 7", "(integer) 7");
 });
 
-pageTest("the playground's URLs work at the site's root and below console/", async (page) => {
-  const open = (path) => page.goto("about:blank").then(() => page.goto(site + path));
-  for (const prefix of ["", "console/"]) {
-    await open(`${prefix}#lesson=02-expiry`);
-    await until(async () => (await page.locator("#lesson").inputValue()) === "02-expiry");
-    await open(`${prefix}index.html#try=PING`);
-    await until(async () => (await page.locator("#line").inputValue()) === "PING");
-    await open(`${prefix}#cards`);
-    await page.locator("#cards[open]").waitFor();
-    await open(`${prefix}reference.html#get`);
-    await page.locator("details#get[open]").waitFor();
-    await open(`${prefix}server.html?remote`);
-    await page.waitForURL(`${site}console/server.html?remote`);
-    for (const file of readdirSync(PLAYGROUND)) assert.ok((await fetch(site + prefix + file)).ok, prefix + file);
-  }
+pageTest("the playground's URLs work below console/", async (page) => {
+  const open = (path) => page.goto("about:blank").then(() => page.goto(`${site}console/${path}`));
+  await open("#lesson=02-expiry");
+  await until(async () => (await page.locator("#lesson").inputValue()) === "02-expiry");
+  await open("index.html#try=PING");
+  await until(async () => (await page.locator("#line").inputValue()) === "PING");
+  await open("#cards");
+  await page.locator("#cards[open]").waitFor();
+  await open("reference.html#get");
+  await page.locator("details#get[open]").waitFor();
+  for (const file of readdirSync(PLAYGROUND)) assert.ok((await fetch(`${site}console/${file}`)).ok, file);
 });
 
-pageTest("another page can embed element.js from the site's root", async (page) => {
+pageTest("another page can embed element.js", async (page) => {
   await visit(page, "docs/playground.html");
   await page.setContent('<cachelet-playground given="INCRBY a 41"></cachelet-playground>');
-  await page.addScriptTag({ type: "module", url: `${site}element.js` });
+  await page.addScriptTag({ type: "module", url: `${site}console/element.js` });
   await enter(page.frameLocator("iframe"), "INCR a", "(integer) 42");
-});
-
-pageTest("replacing dist/site keeps saved work and share links, and removes its service worker", async (page) => {
-  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
-  deployed = PLAYGROUND;
-  let link;
-  try {
-    await page.goto(`${site}#sandbox`);
-    await enter(page, "INCRBY saved 41", "(integer) 41");
-    await page.evaluate(() => navigator.serviceWorker.ready.then(() => document.querySelector("#share").click()));
-    link = await until(() => page.evaluate(() => navigator.clipboard.readText()));
-  } finally {
-    deployed = out;
-  }
-  await page.goto("about:blank");
-  await visit(page, "");
-  await page.locator(".VPHero").waitFor();
-  await until("the old service worker is gone", () =>
-    page.evaluate(async () => (await navigator.serviceWorker.getRegistrations()).length === 0),
-  );
-
-  await page.goto("about:blank");
-  await page.goto(`${site}#sandbox`);
-  await page.locator("#log", { hasText: "(integer) 41" }).waitFor();
-  assert.ok(link.startsWith(`${site}#play=`), link);
-  await page.goto(link);
-  await page.locator("#shared", { hasText: "INCRBY saved 41" }).waitFor();
 });
 
 pageTest(

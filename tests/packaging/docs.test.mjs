@@ -13,7 +13,6 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { basename, join } from "node:path";
 import { test } from "node:test";
 import { parseTranscripts } from "../../scripts/docs/markdown.mjs";
-import { MOVED, WHOLE_PAGE } from "../../scripts/docs/redirects.mjs";
 import { root } from "../../scripts/shell.mjs";
 import { installed } from "../js/package.mjs";
 import { parseExamples } from "./doc-examples.mjs";
@@ -124,20 +123,6 @@ for (const page of pages) {
   for (const transcript of parseTranscripts(markdown))
     test(`${page}:${transcript.line} has the replies of its transcript`, () => runTranscript(transcript));
 }
-
-testCheckout("each redirect of the site leads from an address that is gone to one that exists", () => {
-  const resolves = (link) => {
-    const readPage = (path) => (path === "docs/link.md" ? `[link](${link})` : readManual(path));
-    return brokenLinks("docs/link.md", { exists: (path) => manual.includes(path), read: readPage }).length === 0;
-  };
-  for (const [name, targets] of Object.entries(MOVED)) {
-    assert.equal(resolves(name), !(WHOLE_PAGE in targets), name);
-    for (const [anchor, target] of Object.entries(targets)) {
-      assert.ok(!resolves(`${name}#${anchor}`), `${name}#${anchor} still exists`);
-      assert.ok(resolves(target), `${target} does not exist`);
-    }
-  }
-});
 
 const parseBlock = (code, info = "js") => parseExamples(`\`\`\`${info}\n${code}\n\`\`\`\n`);
 

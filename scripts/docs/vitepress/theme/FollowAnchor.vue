@@ -1,12 +1,9 @@
-<!-- Forwards the address of a section that has moved: if the URL's fragment is the ID of a link, the browser follows it. -->
+<!-- Forwards TypeDoc's links to a command method to its group's page: if the URL's fragment is the ID of a link, the browser follows it. -->
 <script setup lang="ts">
 import { onMounted, onUnmounted } from "vue";
 
-/** `fallback` is the ID to use if the page has no such fragment. */
-const { fallback = "" } = defineProps<{ fallback?: string }>();
-
 function follow() {
-  const target = document.getElementById(location.hash.slice(1)) ?? document.getElementById(fallback);
+  const target = document.getElementById(location.hash.slice(1));
   if (target instanceof HTMLAnchorElement && target.href) location.replace(target.href);
 }
 
