@@ -43,18 +43,13 @@ export function readText(bytes: Uint8Array, start: number, end: number): string 
 }
 
 const char = String.fromCharCode;
+const charCodeAt = String.prototype.charCodeAt;
 
 /**
  * `text.charCodeAt(at)` without the lookup of the method, which takes several times as long as the call once V8 has seen more than
- * four kinds of strings, such as literals, concatenations and slices. The bound form is faster in Node 20, but far slower outside V8.
+ * four kinds of strings, such as literals, concatenations and slices.
  */
-const unitAt = /* @__PURE__ */ chooseUnitAt();
-
-function chooseUnitAt(): (text: string, at: number) => number {
-  const { charCodeAt } = String.prototype;
-  const versions = globalThis.process?.versions;
-  return versions?.node?.startsWith("20.") && !versions.bun ? Function.prototype.call.bind(charCodeAt) : (text, at) => charCodeAt.call(text, at);
-}
+const unitAt = (text: string, at: number): number => charCodeAt.call(text, at);
 
 // Names of properties must be text, and tell bytes apart that are none: there a byte that is no part of UTF-8 becomes half a
 // surrogate pair, U+DC00 and the byte, which no UTF-8 stands for. Written again it is that byte.

@@ -26,9 +26,7 @@ function run(t, { script = "opennextjs-cloudflare", command = "build", older, co
   if (older) utimesSync(join(cwd, older), 0, new Date(STARTED_AT - 60_000));
   writeFileSync(
     join(cwd, `${script}.mjs`),
-    `import { createRequire } from "node:module";
-import { openNextCache } from "${import.meta.resolve("../../dist/cloudflare/durable-object-client.js")}";
-process.getBuiltinModule ??= createRequire(import.meta.url);
+    `import { openNextCache } from "${import.meta.resolve("../../dist/cloudflare/durable-object-client.js")}";
 Date.now = () => ${STARTED_AT};
 openNextCache();
 process.exitCode = ${code};`,

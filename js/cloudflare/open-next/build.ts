@@ -21,8 +21,7 @@ export function attachToBuild(): void {
   const [, script = "", ...args] = globalThis.process?.argv ?? [];
   if (!/opennextjs[-/\\]cloudflare/.test(script) || !args.includes("build")) return;
   // OpenNext also bundles this module for a platform on which an import of node:fs does not resolve.
-  const fs = process.getBuiltinModule?.("node:fs");
-  if (!fs) return warnUnfinished("needs Node.js 20.16 or later to finish the build");
+  const fs = process.getBuiltinModule("node:fs");
   const startedAt = Date.now();
   fs.rmSync(FETCH_CACHE, { recursive: true, force: true });
   process.once("exit", (code) => {
@@ -33,7 +32,7 @@ export function attachToBuild(): void {
 function finishBuild(fs: typeof FileSystem, startedAt: number): void {
   const modifiedAt = (path: string) => fs.statSync(path, { throwIfNoEntry: false })?.mtimeMs;
   const isBuiltHere = (modifiedAt(INIT_MODULE) ?? 0) >= startedAt;
-  if (!isBuiltHere) return warnUnfinished("did not find this build in ./.open-next");
+  if (!isBuiltHere) return warnUnfinished();
   fs.rmSync(BUNDLED_RESPONSES, { recursive: true, force: true });
   const beganAt = Math.floor(Math.min(startedAt, modifiedAt(FIRST_NEXT_OUTPUT) ?? Infinity));
   fs.appendFileSync(INIT_MODULE, `\nglobalThis.${BUILD_START_GLOBAL} = ${beganAt};\n`);
@@ -41,9 +40,9 @@ function finishBuild(fs: typeof FileSystem, startedAt: number): void {
   fs.appendFileSync(INIT_MODULE, `globalThis.${BUILD_FETCHES_GLOBAL} = new Set(${JSON.stringify(fetched)});\n`);
 }
 
-function warnUnfinished(problem: string): void {
+function warnUnfinished(): void {
   warnOnce(
-    `openNextCache() ${problem}. Delete ${BUNDLED_RESPONSES} before you deploy, and ${FETCH_CACHE} before the ` +
-      "next build. Pages that were revalidated in the hour before the build will render again",
+    `openNextCache() did not find this build in ./.open-next. Delete ${BUNDLED_RESPONSES} before you deploy, and ` +
+      `${FETCH_CACHE} before the next build. Pages that were revalidated in the hour before the build will render again`,
   );
 }

@@ -164,7 +164,6 @@ export const vitest = (version, vite) => ({
   },
   check: check(
     [`${VITEST} intercept`, `${VITEST} intercept --pool threads`, `${VITEST} mock`, `${VITEST} alias`],
-    // Vitest 3.0's vmThreads pool crashes Node 20, even without Cachelet.
     `${VITEST} intercept --pool vmForks application`,
   ),
 });
