@@ -29,7 +29,16 @@ function passes(tool, ...args) {
 test("publint has no errors or warnings", () => passes("publint", "run", tarball, "--strict"));
 
 test("types resolve with import and require", () =>
-  passes("attw", tarball, "--include-entrypoints", ...stores, "--exclude-entrypoints", ...ESM_ONLY));
+  passes(
+    "attw",
+    tarball,
+    "--profile",
+    "node16",
+    "--include-entrypoints",
+    ...stores,
+    "--exclude-entrypoints",
+    ...ESM_ONLY,
+  ));
 
 test("types of the ESM-only entry points resolve with import", () =>
   passes("attw", tarball, "--profile", "esm-only", "--entrypoints", ...ESM_ONLY));

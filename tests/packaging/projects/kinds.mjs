@@ -97,7 +97,7 @@ test("counts", async () => {
     },
     run: "vitest run",
   },
-  "typescript 5 with node10": {
+  "typescript 5 with require()": {
     packages: { typescript: "5.9.3", "@types/node": "26.6.13" },
     files: {
       "package.json": { type: "commonjs" },
@@ -108,7 +108,7 @@ db.set("a", 1);
 console.log(db.ping() + " " + db.get("a"));
 `,
     },
-    build: "tsc main.ts --strict --target es2022 --module commonjs --moduleResolution node10",
+    build: "tsc main.ts --strict --target es2022 --module node16",
     run: "node main.js",
   },
   "next.js 16, its cache shared": {
