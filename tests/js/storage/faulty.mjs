@@ -30,10 +30,10 @@ function check({ description, limits, appends }, operations) {
     const size = kind === "delete" ? 0 : bytes.length;
     if (!/^[a-z][a-z0-9./-]{0,63}$/.test(name)) refuse(`invalid object name "${name}"`);
     if (kind === "append" && !appends) refuse(`cannot append to "${name}"`);
-    if (size > limits.object) refuse(`"${name}" is too large`);
+    if (size > limits.object) refuse(`"${name}" has too many bytes`);
     total += name.length + size;
   }
-  if (total > limits.bytes) refuse("the write is too large");
+  if (total > limits.bytes) refuse("the write has too many bytes");
 }
 
 /** Thrown by a store whose disk has crashed: the program that gets it is no more. */
