@@ -174,12 +174,43 @@ test("Cache-Status names the header that keeps a response out of the cache", asy
 
 test("earlier middleware that authenticates by the session cookie does not get its page stored", async () => {
   const authenticate = (c, next) => (c.set("user", c.req.header("Cookie") ?? "guest"), next());
-  for (const first of [[], [session(db)]]) {
+  for (const middleware of [
+    [authenticate, cache(db)],
+    [session(db), authenticate, cache(db)],
+    [authenticate, session(db), cache(db)],
+    [authenticate, cache(db), session(db)],
+  ]) {
     db.flushall();
-    const app = new Hono().get("/", ...first, authenticate, cache(db), (c) => c.text(c.var.user));
+    const app = new Hono().get("/", ...middleware, (c) => c.text(c.var.user));
     const [ada, bob] = [await signIn(), await signIn()];
     assert.equal(await textsOf(app, { cookie: ada }, { cookie: bob }, {}), `${ada} ${bob} guest`);
   }
+});
+
+test("after other middleware, an unused session hits the response to a request without cookies", async () => {
+  const app = counting([(_, next) => next(), session(db), cache(db)]);
+  const cookie = await signIn();
+  assert.equal(await textsOf(app, { cookie }, {}, { cookie }), "1 2 2");
+});
+
+test("a session's ID is not accepted in another session's cookie", async () => {
+  const id = (await signIn()).split("=")[1];
+  const userIn = async (cookie) => {
+    const app = new Hono().get("/", session(db, { cookie }), (c) => c.text(c.var.session.get("user") ?? "guest"));
+    return textsOf(app, { cookie: `${cookie}=${id}` });
+  };
+  assert.deepEqual([await userIn("session"), await userIn("admin")], ["ada", "guest"]);
+});
+
+test("tags that are a string, and a session value without a name, are errors", async () => {
+  assert.throws(() => cache(db, { tags: "posts" }), /tags must be an array/);
+  const errorOf = (...middleware) =>
+    textsOf(
+      counting(middleware).onError((error, c) => c.text(error.message)),
+      {},
+    );
+  assert.match(await errorOf(cache(db, { tags: () => "posts" })), /tags must be an array/);
+  assert.match(await errorOf(session(db), (c) => c.var.session.set({ user: "ada" })), /set\("user", value\)/);
 });
 
 test("a keyGenerator that returns no string is an error", async () => {

@@ -142,6 +142,12 @@ for (const [version, Hono] of Object.entries({ Hono4, Hono5 })) {
     assert.deepEqual([(await send(app, "/")).status, onError.mock.callCount()], [503, 2]);
   });
 
+  test(`${version}: an onRefused that returns nothing is an error`, async (t) => {
+    const { app } = await start(t, (db) => [rateLimit(db, { ...LIMIT, limit: 1, keyGenerator, onRefused() {} })]);
+    await send(app, "/");
+    assert.match((await send(app, "/")).text, /onRefused must return a Response/);
+  });
+
   test(`${version}: the headers' integers have at most the 15 digits of a structured field`, async (t) => {
     const { app } = await start(t, (db) => [rateLimit(db, { ...LIMIT, limit: Number.MAX_SAFE_INTEGER, keyGenerator })]);
     const { headers } = await send(app, "/");

@@ -4,6 +4,7 @@ import { timeoutOf } from "../../cache/breaker.js";
 import { WrongClientError } from "../../client/require-client.js";
 import { type Duration, milliseconds } from "../../errors/duration.js";
 import { Cache } from "../../cache/index.js";
+import { checkEntryOptions } from "../../cache/options.js";
 import { checkOptions, type OptionNames, type Size, toBytes, warnOnce } from "../../errors/options.js";
 import { copyBody, isStreaming, watchStreamHelpers } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
@@ -73,8 +74,6 @@ interface Miss {
   outer: Headers;
   /** The name of a request header that may identify the visitor. */
   personal: string | undefined;
-  /** Whether other middleware ran before this one. */
-  followsMiddleware: boolean;
   /** Stores the response, or says why the request does not allow that. */
   write: Writer | string;
 }
@@ -148,6 +147,7 @@ class ResponseCache {
 
   constructor(db: Database, options: ResponseCacheOptions) {
     const { ttl = "1m", maxBytes = 1 << 20, prefix = "hono:cache:" } = options;
+    if (typeof options.tags !== "function") checkEntryOptions({ tags: options.tags ?? [] });
     this.#options = options;
     this.#ttl = milliseconds(ttl, "ttl");
     this.#maxBytes = toBytes("maxBytes", maxBytes);
@@ -194,14 +194,12 @@ class ResponseCache {
     // Reading c.res instead would make Hono prefer these headers to the handler's.
     const outer = c.newResponse(null, { status: 200 }).headers;
     const personal = personalHeader(c, this.#vary);
-    const followsMiddleware = c.req.routeIndex > 0;
-    const miss = (write: Miss["write"]): Miss => ({ key, outer, personal, followsMiddleware, write });
+    const miss = (write: Miss["write"]): Miss => ({ key, outer, personal, write });
     if (usesSession(c)) return miss("session used");
     const precondition = HANDLER_HEADERS.find((name) => request.has(name));
     if (precondition) return miss(`request header ${precondition}`);
+    const tags = this.#tagsOf(c);
     try {
-      const { tags: option } = this.#options;
-      const tags = (typeof option === "function" ? option(c) : option) ?? [];
       const store = this.#storeOf(c, [...tags, ...this.#variantTags(resource)]);
       const stored = await store.get<StoredResponse>(key);
       if (stored && this.#mayServe(stored, personal, request)) {
@@ -226,7 +224,7 @@ class ResponseCache {
     if (c.error) return "handler threw";
     if (usesSession(c)) return "session used";
     if (personal && !isPublic) return `request header ${personal}`;
-    if (!isPublic && this.#mayDependOnCookie(c, miss.followsMiddleware)) return "request header cookie";
+    if (!isPublic && this.#mayDependOnCookie(c)) return "request header cookie";
     const obstacle = this.#obstacleIn(c.res.status, headers) ?? (await this.#applyCacheControl(c, headers));
     if (obstacle) return obstacle;
     if (typeof write === "string") return write;
@@ -274,6 +272,13 @@ class ResponseCache {
     return JSON.stringify([resource, ...values.map((value) => (value === "" ? null : (value ?? "")))]);
   }
 
+  #tagsOf(c: Context): readonly string[] {
+    const { tags: option } = this.#options;
+    const tags = (typeof option === "function" ? option(c) : option) ?? [];
+    checkEntryOptions({ tags });
+    return tags;
+  }
+
   /** The variants of a resource share a tag, so that they can be invalidated together. */
   #variantTags(resource: unknown): string[] {
     return this.#vary.length > 0 ? [JSON.stringify([resource])] : [];
@@ -291,10 +296,10 @@ class ResponseCache {
   }
 
   /** Whether the response may depend on the request's session cookie, although the session is unused. */
-  #mayDependOnCookie(c: Context, followsMiddleware: boolean): boolean {
+  #mayDependOnCookie(c: Context): boolean {
     if (!rawRequest(c).headers.has("Cookie") || this.#vary.includes("cookie")) return false;
-    // On a route without session(), earlier middleware may have authenticated by that cookie before the watch began.
-    return this.#readsCookies(c) || (followsMiddleware && stateOf(c).sessions.length === 0);
+    const { followsMiddleware, hasRevealedCookies } = watchRequest(c);
+    return followsMiddleware || hasRevealedCookies;
   }
 
   /** Returns the status or header that forbids serving the response for other requests with the same key, if any. */

@@ -114,7 +114,9 @@ export function rateLimit(db: Database, options: RateLimitOptions): MiddlewareHa
       await next();
     } else {
       c.status(isUncounted(result) ? 503 : 429);
-      c.res = await onRefused(c, result);
+      const response: Response | undefined = await onRefused(c, result);
+      if (!response) throw new TypeError('onRefused must return a Response, as in (c) => c.text("Slow down")');
+      c.res = response;
     }
     // An upgrade response cannot be copied, and a missing response is for Hono to report.
     if (c.finalized && c.res.status !== 101) addHeaders(editableHeaders(c), result);

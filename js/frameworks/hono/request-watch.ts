@@ -13,7 +13,7 @@ const revealsCookie = (method: string | symbol, name: unknown): boolean =>
 export function watchRequest(c: Context): RequestWatch {
   const state = stateOf(c);
   if (state.watch) return state.watch;
-  const watch: RequestWatch = { request: c.req, hasRevealedCookies: false };
+  const watch: RequestWatch = { request: c.req, followsMiddleware: c.req.routeIndex > 0, hasRevealedCookies: false };
   // Hono's own methods get the real object, so that their uses of `raw` do not count.
   const value = new Proxy(watch.request, {
     get(request, key) {

@@ -148,7 +148,7 @@ export function session(db: Database, options: SessionOptions = {}): MiddlewareH
 
     const store = new SessionStore(asyncClientOf(clientOf(c)), prefix, ttl, timeout);
     const lookup = await lookUp(store, sessionIdsIn(watchRequest(c).request.header("Cookie") ?? "", cookie));
-    const current = new Session(store, lookup);
+    const current = new Session(store, lookup, cookie);
     sessions.push({ session: current, cookie, db, settings });
     c.set("session", current);
     await next();

@@ -23,6 +23,7 @@ export class Session {
   onUse: (() => void) | undefined;
   readonly #store: SessionStore;
   readonly #lookup: Lookup;
+  readonly #cookie: string;
   readonly #values: Map<string, unknown>;
   /** The names that this request has set. */
   readonly #assigned = new Set<string>();
@@ -39,9 +40,10 @@ export class Session {
   #hasCookie = false;
 
   /** @internal */
-  constructor(store: SessionStore, lookup: Lookup) {
+  constructor(store: SessionStore, lookup: Lookup, cookie: string) {
     this.#store = store;
     this.#lookup = lookup;
+    this.#cookie = cookie;
     // An ID without a session is never adopted, because an attacker may have chosen it.
     this.#saved = lookup.session;
     this.#id = this.#saved?.id;
@@ -52,7 +54,7 @@ export class Session {
   get id(): string {
     this.#use();
     this.#hasRead ||= this.#id !== undefined && this.#id === this.#lookup.session?.id;
-    return (this.#id ??= createId());
+    return (this.#id ??= createId(this.#cookie));
   }
 
   /** Returns a value, or `undefined` if there is none. */
@@ -68,6 +70,7 @@ export class Session {
    */
   set(name: string, value: unknown): void {
     this.#use();
+    if (typeof name === "object") throw new TypeError('set() takes one name and its value, as in set("user", value)');
     if (String(name).startsWith(RESERVED)) throw new RangeError("a session value's name cannot start with \\0");
     if (value !== undefined) {
       if (this.#isCookieFinal && !this.#hasCookie) throw cookieError();
@@ -142,7 +145,7 @@ export class Session {
       return undefined;
     }
 
-    const id = isKept && canSetCookie ? (this.#id ??= createId()) : undefined;
+    const id = isKept && canSetCookie ? (this.#id ??= createId(this.#cookie)) : undefined;
     // The first save found that the session had ended, and a stream has changed it since.
     if (fields.size > 0 && !id) warnEnded();
     if (this.#mustDestroy || (saved && !isKept)) return this.#replace(id, fields);
