@@ -324,8 +324,12 @@ export class Cache {
         if (found.hasWaited) return [found, "misses"];
         if (!found.isFresh) this.#inBackground(this.#refresh(this.#newLease(key, found.text), load, options));
         return [found, found.isFresh ? "hits" : "stale"];
-      case "locked":
-        return this.#loadAndStore(lease!, load, options, found.stamps);
+      case "locked": {
+        const loading = this.#loadAndStore(lease!, load, options, found.stamps);
+        // Workers cancel a request whose visitor has left. Other callers would then wait for the lock to expire.
+        this.#defaultWaitUntil?.(Promise.allSettled([loading]));
+        return loading;
+      }
       case "failed":
         throw found.error;
       case "undefined":
@@ -515,7 +519,10 @@ type Resolved = Omit<EntryOptions, "ttl"> & { ttl?: Duration | undefined };
 
 /** Returns the same object unless the TTL is a function. */
 function resolveTtl(options: EntryOptions, value: unknown): Resolved {
-  return typeof options.ttl === "function" ? { ...options, ttl: options.ttl(value) } : (options as Resolved);
+  if (typeof options.ttl !== "function") return options as Resolved;
+  const ttl: Duration | undefined = options.ttl(value);
+  if (ttl === undefined || ttl === null) throw new TypeError("a ttl function must return a duration, or Infinity");
+  return { ...options, ttl };
 }
 
 /** Returns undefined for a time to live that is too long to matter. */

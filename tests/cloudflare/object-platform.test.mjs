@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { scenarioRunner } from "./cluster-worker.mjs";
 
 const source = `
-import { createCache } from "cachelet/cache";
+import { createCache, withLock } from "cachelet/cache";
 import { cacheletClient } from "cachelet/durable-object";
 
 /** The names of the objects that have started. */
@@ -89,6 +89,22 @@ const scenarios = {
     await poll(async () => (await cache.get("key")) === "new", { timeoutMs: 20_000 });
   },
 
+  /** The request ends while both functions run, as it does when its visitor disconnects. */
+  async abandoned(env) {
+    const db = cacheletClient(env.CACHE, "abandoned");
+    const begun = [Promise.withResolvers(), Promise.withResolvers()];
+    const slowly = (at) => (begun[at].resolve(), scheduler.wait(200));
+    void withLock(db, "job", () => slowly(0).then(() => db.set("order", 1)), { ttl: "1h" });
+    void createCache(db).wrap("key", () => slowly(1).then(() => "loaded"));
+    await Promise.all(begun.map(({ promise }) => promise));
+  },
+
+  async finished(env) {
+    const db = cacheletClient(env.CACHE, "abandoned");
+    const state = async () => [await db.get("order"), await db.exists("lock:job"), await createCache(db).get("key")];
+    await poll(async () => (await state()).join() === "1,0,loaded", { timeoutMs: 20_000 });
+  },
+
   async ownWaitUntil(env) {
     const refreshes = [];
     const waitUntil = (refresh) => refreshes.push(refresh);
@@ -166,6 +182,10 @@ test("a stale value is refreshed after the response, without a waitUntil option"
   await run("staleRequest", "old");
   await run("staleRequest", "new");
   await run("refreshed");
+});
+test("withLock() and wrap() finish after their request has ended", async () => {
+  await run("abandoned");
+  await run("finished");
 });
 test("a waitUntil option replaces the default", () => run("ownWaitUntil"));
 

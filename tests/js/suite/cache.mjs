@@ -231,7 +231,8 @@ export default (test) => {
     const unserializable = { toJSON: () => JSON.parse("{") };
     t.equal(await cache.wrap("json", () => unserializable), unserializable);
     t.equal(await cache.wrap("ttl", () => 1, { ttl: () => "soon" }), 1);
-    t.equal([errors, db.keys("*")], [["json", "ttl"], []]);
+    t.equal(await cache.wrap("none", () => 1, { ttl: () => undefined }), 1);
+    t.equal([errors, db.keys("*")], [["json", "ttl", "none"], []]);
     errors.length = 0;
     for (const broken of ["\n{", "[1\n1", "5\n1", "[0,[9]]\n1", "[0,[2]]\n[]", "no header"]) {
       db.set("cache:k:a", broken);
