@@ -403,6 +403,12 @@ export class Import {
   }
 }
 
+/** An import bypasses the checks of commands, so it would make a replica differ from its master. */
+function checkWritable({ instance }: Cachelet): void {
+  const parameter = (name: string) => instance.door.rarely((engine) => engine.parameter(name));
+  if (parameter("replicaof") && parameter("replica-read-only") === "yes") throw new ImportError("READONLY this database is a replica. Import into its master");
+}
+
 const textOf = (bytes: Uint8Array): string => readText(bytes, 0, bytes.length);
 
 /**
@@ -421,6 +427,7 @@ export function importParts(db: Cachelet, parts: readonly Source[], options: Imp
 
 /** @internal As {@link importParts}. `check` fails the import by throwing. */
 export async function importChecked(db: Cachelet, parts: readonly Source[], options: ImportOptions, check?: typeof checkComplete): Promise<ImportReport> {
+  checkWritable(db);
   const work = new Import(db.instance, options);
   let isDone = false;
   try {
@@ -439,6 +446,7 @@ export async function importChecked(db: Cachelet, parts: readonly Source[], opti
 export function importRdbSync(db: Cachelet, source: Uint8Array | Iterable<Uint8Array>, options: ImportOptions = {}): ImportReport {
   checkDatabase("importRdbSync", db, false);
   checkSource("importRdbSync", source, false);
+  checkWritable(db);
   const work = new Import(db.instance, options);
   let isDone = false;
   try {

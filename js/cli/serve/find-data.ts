@@ -2,15 +2,12 @@
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { type HostSettings, UsageError } from "../options.js";
-import { layoutOf } from "../transfer/layout.js";
+import { DEFAULT_STORAGE, layoutOf } from "../transfer/layout.js";
 import { NOTICE, WARNING } from "./log.js";
 import { isRedisLog, redisFilesIn } from "./redis-data.js";
 import { holdsData, holdsLog, unusableDirectory } from "./server-store.js";
 import type { Source, Startup } from "./startup.js";
 import { finishSwap } from "./swap.js";
-
-/** The data directory if `--storage` names none. */
-const STORAGE = "cachelet-data";
 
 /** Sets `storage`, `storageError`, `hasLog` and `redisFile` in the settings. The working directory must be `dir`. */
 export async function findData(startup: Startup): Promise<void> {
@@ -23,10 +20,10 @@ export async function findData(startup: Startup): Promise<void> {
     if (finishSwap(root)) say(`Finished an interrupted conversion of ${root}`, NOTICE);
     const [source, ...others] = sources(root, isNamed, startup);
     // A configuration with its own dbfilename changes its directory when its persistence options are removed.
-    const common = resolve(STORAGE);
+    const common = resolve(DEFAULT_STORAGE);
     if (!isNamed && root !== common && (source?.kind ?? "redis") === "redis" && holdsData(common, startup.door))
       say(
-        `Not loading ${common}, because this dbfilename uses ${root}. If it is this server's data, add --storage ${STORAGE}`,
+        `Not loading ${common}, because this dbfilename uses ${root}. If it is this server's data, add --storage ${DEFAULT_STORAGE}`,
         WARNING,
       );
     if (!source) return;
@@ -45,10 +42,10 @@ export async function findData(startup: Startup): Promise<void> {
 /** Redis servers share a directory by using different values of `dbfilename`, so each value has its own store. */
 function defaultStorage({ parameter, settings }: Startup): string {
   const name = parameter("dbfilename");
-  if (name === "dump.rdb") return STORAGE;
-  const own = `${STORAGE}-${basename(name, ".rdb")}`;
+  if (name === "dump.rdb") return DEFAULT_STORAGE;
+  const own = `${DEFAULT_STORAGE}-${basename(name, ".rdb")}`;
   // Configurations that ask for persistence have always used the common name.
-  return !settings.asksForStorage || existsSync(own) ? own : STORAGE;
+  return !settings.asksForStorage || existsSync(own) ? own : DEFAULT_STORAGE;
 }
 
 /** All data that the server could load, in order of precedence. Cachelet's own is newer than the files it was loaded from. */

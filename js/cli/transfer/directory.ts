@@ -12,7 +12,7 @@ import { limits } from "../../storage/internal/file-limits.js";
 import { Lock } from "../../storage/internal/lock.js";
 import { PackedValues } from "../../storage/internal/packed-values.js";
 import { usage } from "../client/connection.js";
-import { hasStoredValues, layoutOf, type WorkerDirectory } from "./layout.js";
+import { DEFAULT_STORAGE, hasStoredValues, layoutOf, type WorkerDirectory } from "./layout.js";
 import { isMyself, type NodeInfo, parseNodes, slotOwners } from "./nodes.js";
 import { readAll } from "./spool.js";
 
@@ -140,6 +140,9 @@ export function clusterIn(directory: string, choice: LayoutChoice | undefined): 
   const layout = layoutOf(directory);
   // A server without storage also leaves nodes.conf files behind.
   const hasWorkerData = layout.workers.some(({ hasStore }) => hasStore);
+  const inner = join(directory, DEFAULT_STORAGE);
+  if (!layout.hasStore && !hasWorkerData && existsSync(inner))
+    usage(`${directory} is a server's --dir, and its data is in ${inner}. Pass that to --storage`);
   if (!choice && layout.hasStore && hasWorkerData)
     usage(`${directory} holds the data of both a single server and --workers. Add --layout single or --layout workers`);
   if (choice ? choice === "single" : layout.hasStore || layout.workers.length === 0) return undefined;

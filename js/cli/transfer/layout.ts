@@ -9,6 +9,9 @@ import { join } from "node:path";
 import { MANIFEST_NAME } from "../../generated/numbers.js";
 import { isDatabaseObject } from "../../storage/internal/object-names.js";
 
+/** A server's data directory below its `--dir`, unless `--storage` names another. */
+export const DEFAULT_STORAGE = "cachelet-data";
+
 /** One `worker-N` directory. */
 export interface WorkerDirectory {
   /** N, from 1. */

@@ -23,7 +23,7 @@ import { files } from "../../../dist/storage/files.js";
 import { until } from "../../support/wait.mjs";
 import { folder, Link, servedRedis } from "../../clients/_redis.mjs";
 import { freePort, startServer } from "../../clients/_server.mjs";
-import { fails, LIBRARY, sampleFile, snapshotOf, succeeds, summaryOf } from "./transfer.mjs";
+import { fails, LIBRARY, run, sampleFile, snapshotOf, succeeds, summaryOf } from "./transfer.mjs";
 
 const { servers, redis } = servedRedis();
 const text = (reply) => Buffer.from(reply).toString();
@@ -305,6 +305,16 @@ test("an import fails if the server evicts its keys, and an export if a replica 
   const master = await redis(folder(), "--repl-diskless-sync-delay", "1000");
   await server.link.call("REPLICAOF", "127.0.0.1", master.port);
   await exportFails(/is a replica that is not connected to its master, and has no data/, "-p", server.port);
+});
+
+test("--storage refuses a server's --dir, and names its data directory", async () => {
+  const dir = folder();
+  const file = join(folder(), "dump.rdb");
+  writeFileSync(file, sampleFile(1));
+  await succeeds("import", file, "--storage", join(dir, "cachelet-data"));
+  const { status, output } = await run(["import", file, "--storage", dir]);
+  assert.match(output, /its data is in .*cachelet-data/);
+  assert.deepEqual([status > 0, existsSync(join(dir, "manifest"))], [true, false]);
 });
 
 test("the export of a replica that has lost its master is incomplete", async () => {

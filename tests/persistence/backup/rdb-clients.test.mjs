@@ -67,6 +67,14 @@ const CLIENTS = {
   "Deno KV with shards": [oneDatabase, (t) => closing(t, openShared("app", { kv: new FakeKv(), module, shards: 3 }))],
 };
 
+test("the synchronous client of a replica refuses an import", async (t) => {
+  const { port } = await serve(t, { config: { "repl-diskless-sync-delay": 0 } });
+  const replica = await closing(t, open({ replicaOf: `redis://127.0.0.1:${port}` }));
+  await assert.rejects(importRdb(replica, oneDatabase), /READONLY.*its master/);
+  assert.throws(() => importRdbSync(replica, oneDatabase), /READONLY.*its master/);
+  assert.equal(replica.dbsize(), 0);
+});
+
 for (const [name, [file, openClient]] of Object.entries(CLIENTS))
   test(`${name}: an import and an export preserve everything, and report their progress`, async (t) => {
     const client = await openClient(t);
