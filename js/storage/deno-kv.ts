@@ -96,6 +96,7 @@ export interface DenoKVOptions {
  */
 export function denoKV(database?: string | KvLike, options: DenoKVOptions = {}): Storage {
   checkOptions("denoKV", options, { prefix: 1, mark: 1 });
+  if (database instanceof Promise) throw new TypeError("denoKV() got a promise. Pass await Deno.openKv(), or a path");
   const { prefix = ["cachelet"], mark } = options;
   const description = `Deno KV ${typeof database === "string" ? `"${database}" ` : ""}${JSON.stringify(prefix)}`;
   return {
@@ -251,7 +252,10 @@ class DenoStore implements Store {
     const range = { start: this.#key(prefix || "a"), end: this.#key(after(prefix)) };
     const read = async () => {
       const names: string[] = [];
-      for await (const { key } of this.#kv.list(range, { batchSize: LIST_BATCH })) names.push(key.at(-1) as string);
+      for await (const { key } of this.#kv.list(range, { batchSize: LIST_BATCH })) {
+        // Longer keys belong to a store whose prefix begins with this one.
+        if (key.length === this.#prefix.length + 1) names.push(key.at(-1) as string);
+      }
       return names;
     };
     return this.#try(() => patiently(read));

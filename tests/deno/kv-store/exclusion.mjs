@@ -19,6 +19,13 @@ test("denoKV() refuses a shared prefix, even with takeOver, and writes nothing",
   assert.equal(await withOwner(kv, (db) => db.incr("a"), { prefix: ["other"] }), 1);
 });
 
+test("a store ignores the objects of one whose prefix begins with its own", async (kv) => {
+  const prefix = ["cachelet", "sessions"];
+  await withOwner(kv, (db) => db.set("a", "inner"), { prefix });
+  assert.equal(await withOwner(kv, (db) => db.incr("a")), 1);
+  assert.equal(await withOwner(kv, (db) => db.get("a"), { prefix }), "inner");
+});
+
 test("openShared() refuses single-owner data, even without its manifest, and writes nothing", async (kv) => {
   await withOwner(kv, (db) => db.set("a", "1"));
   const before = await entriesOf(kv);
