@@ -155,6 +155,11 @@ const scenarios = {
     same([await stub.cacheletStats(), await stub.maxmemory()], ["mine", "42"]);
   },
 
+  async statefulCall(env) {
+    for (const args of [["MULTI"], ["select", 1], ["WATCH", "key"]])
+      await rejects(env.OWN.getByName("app").call(...args), /each call.. has its own session/);
+  },
+
   alarmField: (env) => rejects(env.ALARM_FIELD.getByName("app").call("PING"), /Declare it as a method/),
 
   async ownAlarmOnly(env, binding) {
@@ -236,6 +241,7 @@ for (const [fields, message] of [
 }
 test("a misspelled getter of a parent class is refused", () => run("misspelledGetter"));
 test("a getter sets a field, and the class's own members keep working", () => run("ownMembers"));
+test("call() refuses commands that would affect only its own session", () => run("statefulCall"));
 test("alarm as a class field is refused", () => run("alarmField"));
 
 describe("a class's alarm()", { concurrency: true }, () => {

@@ -229,7 +229,7 @@ export function cluster(namespace: unknown, options: ClusterOptions): Cluster {
     ratelimitPrefix: 1,
     readCache: 1,
   });
-  const { shards, name = "cache", locationHint, jurisdiction, token, readFrom, ratelimitPrefix } = options;
+  const { shards, name = "cache", locationHint, jurisdiction, token, readFrom, ratelimitPrefix } = { ...options };
   checkShards(shards);
   if (ratelimitPrefix !== undefined) checkPrefix(ratelimitPrefix);
   if (typeof name !== "string" || name === "" || /[\s:,]/.test(name))

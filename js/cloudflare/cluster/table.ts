@@ -36,7 +36,9 @@ export type Layout = Pick<SlotTable, "shards" | "runs">;
 /** Returns the number of shards, or throws if it is invalid. */
 export function checkShards(shards: unknown): number {
   if (typeof shards !== "number" || !Number.isInteger(shards) || shards < 1 || shards > MAX_SHARDS) {
-    throw new RangeError(`shards must be an integer from 1 to ${MAX_SHARDS}, got ${String(shards)}`);
+    throw new RangeError(
+      `shards must be an integer from 1 to ${MAX_SHARDS}, got ${typeof shards === "string" ? `the string "${shards}"` : String(shards)}`,
+    );
   }
   return shards;
 }

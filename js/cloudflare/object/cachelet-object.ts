@@ -5,6 +5,7 @@
 // `appendfsync always` adds no wait. Each object has its own engine, even if several share an isolate.
 import { DurableObject } from "cloudflare:workers";
 import type { Cachelet } from "../../client/client.js";
+import { membersOf } from "../../client/names.js";
 import { type Connection, MAX_OBJECT_TIMER_MS, type Transport } from "../../database/instance.js";
 import type { Arg } from "../../engine/types.js";
 import { EngineLostError, ReplyError } from "../../errors/index.js";
@@ -65,6 +66,9 @@ interface FieldTypes {
 }
 
 declare const FIELD_TYPES: unique symbol;
+
+/** After one of these, a caller would take the next commands for a transaction, or for another database's. */
+const affectsLaterCommands = membersOf("multi select watch");
 
 /** A WebSocket close code. */
 const TRY_AGAIN_LATER = 1013;
@@ -402,6 +406,10 @@ export class CacheletObject<Env = unknown> extends DurableObject<Env> {
 
   /** RPC: runs one command in a temporary session. An error reply is thrown, with Redis' text as its message. */
   async call(...args: Arg[]): Promise<RpcReply> {
+    if (affectsLaterCommands(args))
+      throw new TypeError(
+        `${String(args[0])} has no effect, because each call() has its own session. Use cacheletClient(), or send the commands together with execute()`,
+      );
     const check = this.#member?.checkTable();
     if (check) await check;
     const part = await this.#queue.inTurn(() => this.#run([args], { maxWholeBytes: MAX_RESULT_BYTES }));
