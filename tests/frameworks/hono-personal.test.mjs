@@ -193,6 +193,32 @@ test("after other middleware, an unused session hits the response to a request w
   assert.equal(await textsOf(app, { cookie }, {}, { cookie }), "1 2 2");
 });
 
+test("a page that reads the session cookie through c.env is not stored", async () => {
+  const app = new Hono().use(session(db), cache(db)).get("/", (c) => c.text(c.env.incoming.headers.cookie));
+  for (const cookie of [await signIn(), await signIn()]) {
+    const response = await app.request("/", { headers: { cookie } }, { incoming: { headers: { cookie } } });
+    assert.equal(await response.text(), cookie);
+    assert.equal(response.headers.get("cache-status"), `${MISS}; detail="request header cookie"`);
+  }
+});
+
+test("a sign-out keeps its request alive until it is stored", async () => {
+  const cookie = await signIn();
+  const gate = createGate();
+  const app = new Hono().get("/", session(db), async (c) => {
+    c.var.session.destroy();
+    await gate.pass();
+    return c.text("");
+  });
+  const background = [];
+  void app.request("/", { headers: { cookie } }, {}, { waitUntil: (work) => background.push(work) });
+  await gate.reached;
+  const extended = Promise.all(background);
+  gate.open();
+  await extended;
+  assert.deepEqual(db.keys("hono:session:*"), []);
+});
+
 test("a session's ID is not accepted in another session's cookie", async () => {
   const id = (await signIn()).split("=")[1];
   const userIn = async (cookie) => {

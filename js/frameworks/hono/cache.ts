@@ -11,7 +11,7 @@ import { addVary, type Database, editableHeaders, inBackground, replaceResponse,
 import { clientSource } from "./database.js";
 import { endToEnd, freshnessLifetime, hasDirective, initialAge, listOf } from "./http-caching.js";
 import { personalHeader } from "./personal-headers.js";
-import { rawRequest, watchRequest } from "./request-watch.js";
+import { hasRequestInEnv, rawRequest, watchRequest } from "./request-watch.js";
 import { encodeBody, responseFrom, type StoredResponse } from "./stored-response.js";
 
 /** Options of {@link cache}. */
@@ -299,7 +299,7 @@ class ResponseCache {
   #mayDependOnCookie(c: Context): boolean {
     if (!rawRequest(c).headers.has("Cookie") || this.#vary.includes("cookie")) return false;
     const { followsMiddleware, hasRevealedCookies } = watchRequest(c);
-    return followsMiddleware || hasRevealedCookies;
+    return followsMiddleware || hasRevealedCookies || hasRequestInEnv(c);
   }
 
   /** Returns the status or header that forbids serving the response for other requests with the same key, if any. */

@@ -31,5 +31,9 @@ export function watchRequest(c: Context): RequestWatch {
   return (state.watch = watch);
 }
 
+/** Whether `c.env` holds the request too, as Node's `incoming` does. Reads through it cannot be watched. */
+export const hasRequestInEnv = (c: Context): boolean =>
+  Object.values<{ headers?: unknown } | undefined>(c.env ?? {}).some((value) => typeof value?.headers === "object");
+
 /** Returns `c.req.raw` for Cachelet's own use, which does not count as reading the cookies. */
 export const rawRequest = (c: Context): Request => (stateOf(c).watch?.request ?? c.req).raw;

@@ -151,8 +151,15 @@ export function session(db: Database, options: SessionOptions = {}): MiddlewareH
     const current = new Session(store, lookup, cookie);
     sessions.push({ session: current, cookie, db, settings });
     c.set("session", current);
-    await next();
-    // Hono reports a missing response, unless reading c.res and replacing it hides the mistake.
-    if (c.finalized) await finish(c, current, (lookup.session?.ttl ?? ttl) < ttl * (1 - RENEW_AFTER));
+    // Workers cancel a request whose visitor has left, as one who signs out and closes the tab has.
+    const handled = Promise.withResolvers<void>();
+    current.onDestroy = () => inBackground(c, handled.promise);
+    try {
+      await next();
+      // Hono reports a missing response, unless reading c.res and replacing it hides the mistake.
+      if (c.finalized) await finish(c, current, (lookup.session?.ttl ?? ttl) < ttl * (1 - RENEW_AFTER));
+    } finally {
+      handled.resolve();
+    }
   };
 }

@@ -21,6 +21,8 @@ export class Session {
   isUsed = false;
   /** @internal Called on each use. */
   onUse: (() => void) | undefined;
+  /** @internal */
+  onDestroy: (() => void) | undefined;
   readonly #store: SessionStore;
   readonly #lookup: Lookup;
   readonly #cookie: string;
@@ -99,6 +101,7 @@ export class Session {
     this.#dropId();
     this.#values.clear();
     this.#mustDestroy = true;
+    this.onDestroy?.();
   }
 
   #dropId(): void {
