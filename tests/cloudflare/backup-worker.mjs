@@ -58,6 +58,13 @@ export class State extends CacheletObject {
     this.db.set("a", 1);
     await this.db.durable();
     production.limitSqlite(this.ctx.storage);
+    // The alarm has created the table of settings, whose page still has room.
+    const insert = "INSERT INTO cachelet_settings SELECT 'filler', ?, '', NULL, 1 WHERE true";
+    try {
+      for (let name = 0; ; name++) this.ctx.storage.sql.exec(insert, String(name));
+    } catch (error) {
+      if (!/SQLITE_FULL/.test(error)) throw error;
+    }
   }
 
   sql(statements) {
