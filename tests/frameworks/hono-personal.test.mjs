@@ -4,6 +4,7 @@ import { after, beforeEach, test } from "node:test";
 import { open } from "cachelet";
 import { cache, session } from "cachelet/hono";
 import { Hono } from "hono";
+import { NONCE, secureHeaders } from "hono/secure-headers";
 import { createGate, send } from "./hono-requests.mjs";
 
 const db = await open();
@@ -110,9 +111,12 @@ test("public from cacheControl or from earlier middleware is not the handler's",
   assert.match(await statusOf(nested, "/", ada), /request header cookie"$/);
 });
 
-test("an unused session still hits, wherever session() is registered", async () => {
+test("an unused session fills the cache and hits, on either side of cache()", async () => {
   const cookie = await signIn();
-  for (const middleware of [[session(db), cache(db)], [cache(db), session(db)], [cache(db)]]) {
+  for (const middleware of [
+    [session(db), cache(db)],
+    [cache(db), session(db)],
+  ]) {
     db.flushall();
     assert.equal(
       await textsOf(counting(middleware), { cookie }, {}, { cookie }, { cookie: `${cookie}; a=1` }),
@@ -187,10 +191,30 @@ test("earlier middleware that authenticates by the session cookie does not get i
   }
 });
 
-test("after other middleware, an unused session hits the response to a request without cookies", async () => {
-  const app = counting([(_, next) => next(), session(db), cache(db)]);
+test("without session(), or after other middleware, an unused session hits the page of a guest", async () => {
   const cookie = await signIn();
-  assert.equal(await textsOf(app, { cookie }, {}, { cookie }), "1 2 2");
+  for (const middleware of [[cache(db)], [(_, next) => next(), session(db), cache(db)]]) {
+    db.flushall();
+    assert.equal(await textsOf(counting(middleware), { cookie }, {}, { cookie }), "1 2 2");
+  }
+});
+
+test("an inner application does not store a page for the session of an outer one", async () => {
+  const inner = new Hono().use(cache(db)).get("/", (c) => c.text(c.env.user ?? "guest"));
+  const app = new Hono().get("/", session(db), (c) => {
+    return inner.fetch(c.req.raw, { user: c.var.session.get("user") }, c.executionCtx);
+  });
+  assert.equal(await textsOf(app, { cookie: await signIn() }, {}), "ada guest");
+});
+
+test("a page with a CSP nonce is not stored", async () => {
+  const app = new Hono()
+    .use(secureHeaders({ contentSecurityPolicy: { scriptSrc: [NONCE] } }), cache(db))
+    .get("/", (c) => c.html(c.var.secureHeadersNonce));
+  for (let visit = 0; visit < 2; visit++) {
+    const { text, headers } = await send(app, "/");
+    assert.equal(headers["content-security-policy"], `script-src 'nonce-${text}'`);
+  }
 });
 
 test("a page that reads the session cookie through c.env is not stored", async () => {

@@ -82,6 +82,10 @@ const usesSession = (c: Context): boolean =>
   stateOf(c).sessions.some(({ session }) => session.isUsed) ||
   (c.get("session") as { isUsed?: boolean } | undefined)?.isUsed === true;
 
+/** `secureHeaders()` sends a new nonce with each response, so browsers would block the scripts of a stored page. */
+const hasNonce = (c: Context): boolean =>
+  c.get("secureHeadersNonce") !== undefined && /html/i.test(c.res.headers.get("Content-Type") ?? "");
+
 /** Adds this cache's entry to `Cache-Status` (RFC 9211). `cause` says why the response is not stored. */
 function reportStatus(c: Context, outcome: "hit" | "fwd=miss" | "fwd=bypass", cause?: string): void {
   const detail = cause === undefined ? "" : `; detail=${JSON.stringify(cause)}`;
@@ -223,6 +227,7 @@ class ResponseCache {
     const isPublic = handlerSaysPublic(c, outer);
     if (c.error) return "handler threw";
     if (usesSession(c)) return "session used";
+    if (hasNonce(c)) return "CSP nonce";
     if (personal && !isPublic) return `request header ${personal}`;
     if (!isPublic && this.#mayDependOnCookie(c)) return "request header cookie";
     const obstacle = this.#obstacleIn(c.res.status, headers) ?? (await this.#applyCacheControl(c, headers));
@@ -298,6 +303,8 @@ class ResponseCache {
   /** Whether the response may depend on the request's session cookie, although the session is unused. */
   #mayDependOnCookie(c: Context): boolean {
     if (!rawRequest(c).headers.has("Cookie") || this.#vary.includes("cookie")) return false;
+    // The session may belong to an outer application, which has passed its contents on.
+    if (stateOf(c).sessions.length === 0) return true;
     const { followsMiddleware, hasRevealedCookies } = watchRequest(c);
     return followsMiddleware || hasRevealedCookies || hasRequestInEnv(c);
   }
