@@ -134,6 +134,8 @@ export const SPACE_CHECK_SCENARIOS = {
     const object = new Subject(env.Cache, gettingStarted(config), CAPACITY);
     const count = await fillUp(object, bytes, { ex: 5000 });
     const { starts } = object;
+    // A store that is full for the first time has kept no reserve, so it may lack the room to log the new TTLs.
+    await object.client.del("key:1", "key:3");
     await object.each(count, (db, index) => index % 2 === 0 || db.pexpire(`key:${index}`, 1000));
     await sleep(1000);
     await until("a write fits", () => isAccepted(object.client.set("page", text(0, 500_000))));
