@@ -17,7 +17,11 @@ export class Cache extends CacheletObject {
     db.publish("news", "before");
     const transaction = this.ctx.storage.transaction(async (transaction) => {
       await transaction.put("own", 1);
-      for (const args of commands) db.call(...args);
+      const isShard = this.ctx.id.name.includes(":");
+      for (const args of commands) {
+        if (isShard && args[0] === "SET") await this.call(...args);
+        else db.call(...args);
+      }
       await scheduler.wait(50);
       if (ending === "throw") throw new Error("on purpose");
       if (ending === "rollback") transaction.rollback();
