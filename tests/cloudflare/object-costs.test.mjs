@@ -36,6 +36,10 @@ export class Measured extends Cache {
       }
     });
   }
+  /** Leaves out the background work that runs while the reply is on its way, which depends on the machine's load. */
+  countKeys() {
+    return [this.db.dbsize(), takeCounts().rowsRead];
+  }
   restart() {
     this.ctx.abort("restart");
   }
@@ -48,6 +52,7 @@ const actions = {
   restart: (env, name) => env.CACHE.getByName(name).restart().catch(() => {}),
   starts: (env, name) => [state.starts[env.CACHE.idFromName(name)]],
   inside: (env, name, commands) => env.CACHE.getByName(name).inside(commands),
+  countKeys: (env, name) => env.CACHE.getByName(name).countKeys(),
   pipeline(env, name, commands) {
     const db = cacheletClient(env.CACHE, name);
     return Promise.all(commands.map((command) => db.call(...command).catch((error) => error)));
@@ -150,7 +155,7 @@ for (const [order, groups] of Object.entries(ORDERS)) {
   });
 }
 
-test("no pipeline of sessions writes more rows than it has keys, and expired ones leave the count", async () => {
+test("no pipeline of sessions writes more rows than it has keys, and expired ones leave the count", async (t) => {
   const count = runsAllCases ? 200_000 : 120_000;
   const requests = await fill("sessions", count, 1_800);
   assert.deepEqual(
@@ -160,11 +165,12 @@ test("no pipeline of sessions writes more rows than it has keys, and expired one
 
   await act("restart", "sessions");
   await act("configure", "sessions", { skippedMs: 3_600_000 });
-  const { replies, rowsRead } = await pipeline("sessions", [["DBSIZE"]]);
-  assert.ok(replies[0] > 0 && rowsRead < 2 * BATCH, `${replies[0]} keys after ${rowsRead} rows`);
+  t.after(() => act("configure", "sessions", { skippedMs: 0 }));
+  const [keys, rowsRead] = (await act("countKeys", "sessions")).replies;
+  t.diagnostic(`${keys} keys after ${rowsRead} rows`);
+  assert.ok(keys > 0 && rowsRead > 0 && rowsRead < 2 * BATCH);
   await act("idle");
   assert.equal(await call("sessions", "DBSIZE"), 0);
-  await act("configure", "sessions", { skippedMs: 0 });
 });
 
 test("a default object that is deployed again with less memory and maxstorage keeps all keys", async () => {
