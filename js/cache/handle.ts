@@ -1,10 +1,23 @@
-// The access to a cache entry that a live store needs beyond the cache's public methods.
+// The access to a cache entry that a live store and the response cache need beyond the cache's public methods.
 import type { AsyncClient } from "../index.js";
 import type { Duration } from "../errors/duration.js";
 import type { EntryOptions } from "./options.js";
 
 /** A registered symbol, because an application may load both the ES module and the CommonJS copy of the package. */
 export const OPEN_ENTRY: unique symbol = Symbol.for("cachelet.openEntry");
+
+/** Only the response cache uses this method, on a cache that it has created itself. */
+export const LOOK_UP: unique symbol = Symbol();
+
+/** A cached value, if there is one, and the means to replace it. */
+export interface Lookup<T> {
+  readonly value: T | undefined;
+  /**
+   * Call this before loading a value. It returns a function that caches the value, unless the entry was written, deleted
+   * or invalidated in between, or `lockTtl` has passed.
+   */
+  reserve(options: EntryOptions<T>): Promise<(value: T) => Promise<void>>;
+}
 
 export interface CachedValue {
   readonly value: unknown;

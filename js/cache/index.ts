@@ -13,7 +13,7 @@ import { asyncClientOf, scopeOf } from "./below.js";
 import { timeoutOf, wasSkipped } from "./breaker.js";
 import { decodeValue, type Encoded, encodeValue } from "./codec.js";
 import { type Duration, milliseconds } from "../errors/duration.js";
-import { type EntryHandle, OPEN_ENTRY } from "./handle.js";
+import { type EntryHandle, LOOK_UP, type Lookup, OPEN_ENTRY } from "./handle.js";
 import { Keys, VERSION_TTL_MS } from "./keys.js";
 import {
   CACHE_OPTIONS,
@@ -27,7 +27,7 @@ import {
 import { encodeOutcome, type Outcome } from "./outcome.js";
 import { encode, type Stamps } from "./record.js";
 import { Startup } from "./startup.js";
-import { type Contents, type Entry, type Hints, type Lease, Store, type Tagging } from "./store.js";
+import { type Contents, type Entry, type Extras, type Hints, type Lease, Store, type Tagging } from "./store.js";
 
 export type { Duration } from "../errors/duration.js";
 export type { CacheOptions, EntryOptions } from "./options.js";
@@ -131,15 +131,7 @@ export class Cache {
   /** Returns the cached value, even if it is stale, or `undefined`. */
   async get<T = unknown>(key: string): Promise<T | undefined> {
     checkNames("key", [key]);
-    const hook = hookOf(this.#client);
-    const read = () => this.#read(key, this.#keys.withKeyTag(key, { tags: this.#options.tags, ignoresAge: true }));
-    if (!hook) return this.#toHit(key, await read())?.value as T | undefined;
-    const hit = await traced(
-      hook,
-      { kind: "cache", command: "get", prefix: this.#prefix },
-      async () => this.#toHit(key, await read()),
-      (found) => ({ outcome: found ? "hit" : "miss" }),
-    );
+    const [hit] = await this.#get(key);
     return hit?.value as T | undefined;
   }
 
@@ -197,6 +189,37 @@ export class Cache {
     this.#calls.clear();
   }
 
+  /**
+   * Reads an entry for a caller that loads a missing value itself. An empty key gets a lock, which every write or deletion
+   * revokes. Concurrent callers share that lock instead of waiting, and the first to write wins.
+   * @internal
+   */
+  async [LOOK_UP]<T>(key: string): Promise<Lookup<T>> {
+    const store = this.#store;
+    const claim = () => ({ lock: this.#newLease(key).lock, expected: null });
+    const readsFirst = store.readsFirst(key, this.#options);
+    const [hit, found] = await this.#get(key, readsFirst ? undefined : { claim: claim() });
+    const reserve: Lookup<T>["reserve"] = async (options) => {
+      const given = this.#merge("reserve", key, options as EntryOptions);
+      const tagging = this.#tagging(given);
+      const isReserved = !readsFirst && tagging.tags.length === 0;
+      const {
+        text,
+        refusal,
+        stamps = {},
+      } = isReserved ? found : await this.#read(key, given, { claim: claim(), tagging });
+      if (refusal) throw refusal;
+      return async (value) => {
+        // Another client has deleted the key between two commands of the read.
+        if (text === null) return;
+        const known = resolveTtl(given, value);
+        const entry = this.#toEntry(encodeValue(value, this.#options), known, stamps);
+        await store.commit({ key, lock: text }, entry, this.#tagging(known));
+      };
+    };
+    return { value: hit?.value as T | undefined, reserve };
+  }
+
   /** @internal */
   [OPEN_ENTRY](key: string): EntryHandle {
     const store = this.#store;
@@ -219,8 +242,22 @@ export class Cache {
     };
   }
 
-  #read(key: string, hints: Hints): Promise<Contents> {
-    const read = () => this.#store.read(key, hints);
+  /** Reads an entry whatever its age, and traces that as a call of `get()`. */
+  #get(key: string, extras?: Extras): Promise<[Hit | undefined, Contents]> {
+    const hints = this.#keys.withKeyTag(key, { tags: this.#options.tags, ignoresAge: true });
+    const read = async (): Promise<[Hit | undefined, Contents]> => {
+      const contents = await this.#read(key, hints, extras);
+      return [this.#toHit(key, contents), contents];
+    };
+    const hook = hookOf(this.#client);
+    if (!hook) return read();
+    return traced(hook, { kind: "cache", command: "get", prefix: this.#prefix }, read, (found) => ({
+      outcome: found?.[0] ? "hit" : "miss",
+    }));
+  }
+
+  #read(key: string, hints: Hints, extras?: Extras): Promise<Contents> {
+    const read = () => this.#store.read(key, hints, extras);
     const readWhenStored = () => this.#startup.whenStored(key)?.then(read) ?? read();
     // A queued read would miss the loads and writes that follow it before the engine arrives.
     return this.#startup.isActive ? this.#client.ping().then(readWhenStored) : readWhenStored();

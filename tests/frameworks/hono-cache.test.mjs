@@ -21,7 +21,7 @@ after(() => db.close());
 beforeEach(() => void db.flushall());
 
 const httpDate = (seconds) => new Date(NOW + seconds * 1000).toUTCString();
-const storedKeys = () => db.keys("hono:cache:k:*");
+const storedKeys = () => db.keys("hono:cache:k:*").filter((key) => db.get(key).includes('"status"'));
 const PUBLIC = "public, max-age=600";
 
 /** An application whose response is the number of times that its handler has run. */
@@ -79,8 +79,8 @@ for (const [order, middleware] of Object.entries(ORDERS)) {
   test(`${order}: a stream that ignores the session is stored for everyone`, async () => {
     let runs = 0;
     const visit = streaming(() => String(++runs));
-    await visit({ cookie: await signIn("ada") });
-    const { text, headers } = await visit();
+    await visit();
+    const { text, headers } = await visit({ cookie: await signIn("ada") });
     assert.deepEqual([text, headers["cache-control"]], ["1", PUBLIC]);
   });
 
@@ -170,6 +170,21 @@ test("responses of the streaming helpers are not stored, because they hide error
       assert.match(headers["cache-status"], /Cachelet; fwd=miss; detail="streaming helper"$/);
       assert.deepEqual(storedKeys(), []);
     }
+  }
+});
+
+test("a mounted application's stream is not stored, and its other responses are", async (t) => {
+  t.mock.method(console, "error", () => {});
+  const inner = new Hono()
+    .get("/half", (c) => stream(c, (body) => body.write("half").then(() => assert.fail("halfway"))))
+    .get("/whole", (c) => c.text("whole"));
+  for (const between of [[], [etag()], [cache(db, { prefix: "hono:cache:k:inner:" })]]) {
+    db.flushall();
+    const app = new Hono().use(cache(db), ...between).all("*", (c) => inner.fetch(c.req.raw));
+    assert.match((await send(app, "/half")).headers["cache-status"], /detail="streaming helper"$/);
+    assert.deepEqual(storedKeys(), []);
+    await send(app, "/whole");
+    assert.match((await send(app, "/whole")).headers["cache-status"], /Cachelet; hit$/);
   }
 });
 
@@ -385,6 +400,50 @@ test("a tag that is invalidated while the body streams keeps the response out of
   gate.open();
   await finish();
   assert.equal((await send(app, "/")).headers.age, undefined);
+});
+
+test("a running handler does not store its response after an invalidation", async () => {
+  const invalidations = {
+    POST: (app) => send(app, "/", {}, { method: "POST" }),
+    "clear()": () => createCache(db, { prefix: "hono:cache:" }).clear(),
+  };
+  for (const [name, invalidate] of Object.entries(invalidations)) {
+    for (const options of [{}, { vary: "A" }, { tags: ["posts"] }]) {
+      db.flushall();
+      let version = "old";
+      const gates = { old: createGate(), new: createGate() };
+      const app = new Hono()
+        .use(cache(db, options))
+        .post("/", (c) => c.text(""))
+        .get("/", async (c) => {
+          const seen = version;
+          await gates[seen].pass();
+          return c.text(seen);
+        });
+      const early = textOf(app, "/");
+      await gates.old.reached;
+      version = "new";
+      await invalidate(app);
+      // This request reserves the key again, which must not admit the earlier one.
+      const late = textOf(app, "/");
+      await gates.new.reached;
+      gates.old.open();
+      await early;
+      assert.deepEqual(storedKeys(), [], name);
+      gates.new.open();
+      await late;
+      const { text, headers } = await send(app, "/");
+      assert.deepEqual([text, headers["cache-status"]], ["new", "Cachelet; hit"], name);
+    }
+  }
+});
+
+test("a request that stores nothing does not keep others from storing", async () => {
+  const app = counting();
+  assert.deepEqual(
+    [await textOf(app, "/", { "x-api-key": "a" }), await textOf(app, "/"), await textOf(app, "/")],
+    ["1", "2", "2"],
+  );
 });
 
 test("a failing database runs the handler and warns once", async (t) => {

@@ -4,6 +4,7 @@ import { after, beforeEach, test } from "node:test";
 import { open } from "cachelet";
 import { cache, session } from "cachelet/hono";
 import { Hono } from "hono";
+import { requestId } from "hono/request-id";
 import { NONCE, secureHeaders } from "hono/secure-headers";
 import { createGate, send } from "./hono-requests.mjs";
 
@@ -111,17 +112,17 @@ test("public from cacheControl or from earlier middleware is not the handler's",
   assert.match(await statusOf(nested, "/", ada), /request header cookie"$/);
 });
 
-test("an unused session fills the cache and hits, on either side of cache()", async () => {
+test("an unused session gets the response of a guest, and never fills the cache", async () => {
   const cookie = await signIn();
   for (const middleware of [
     [session(db), cache(db)],
     [cache(db), session(db)],
+    [cache(db)],
+    [requestId(), (_, next) => next(), session(db), cache(db)],
   ]) {
     db.flushall();
-    assert.equal(
-      await textsOf(counting(middleware), { cookie }, {}, { cookie }, { cookie: `${cookie}; a=1` }),
-      "1 1 1 2",
-    );
+    const app = counting(middleware);
+    assert.equal(await textsOf(app, { cookie }, {}, { cookie }, { cookie: `${cookie}; a=1` }), "1 2 2 3");
   }
 });
 
@@ -130,7 +131,7 @@ test("an application's own cookie is personal, even if it is called session and 
   assert.equal(await textsOf(counting([cache(db)]), own(), own()), "1 2");
   assert.equal(await textsOf(counting([session(db, { cookie: "cart" }), cache(db)]), own(), own()), "1 2");
   const app = counting([session(db), cache(db)]);
-  assert.equal(await textsOf(app, own(), own(), { cookie: "session=ada" }, { cookie: "ada" }), "1 1 2 3");
+  assert.equal(await textsOf(app, {}, own(), { cookie: "session=ada" }, { cookie: "ada" }), "1 1 2 3");
 });
 
 test("requests of common clients and CDNs hit", async () => {
@@ -176,7 +177,7 @@ test("Cache-Status names the header that keeps a response out of the cache", asy
   assert.equal(await statusOf(counting([cache(db)], { "Cache-Status": "CDN; hit" }), "/"), `CDN; hit, ${MISS}`);
 });
 
-test("earlier middleware that authenticates by the session cookie does not get its page stored", async () => {
+test("earlier middleware that authenticates by the session cookie shares no page between visitors", async () => {
   const authenticate = (c, next) => (c.set("user", c.req.header("Cookie") ?? "guest"), next());
   for (const middleware of [
     [authenticate, cache(db)],
@@ -187,24 +188,29 @@ test("earlier middleware that authenticates by the session cookie does not get i
     db.flushall();
     const app = new Hono().get("/", ...middleware, (c) => c.text(c.var.user));
     const [ada, bob] = [await signIn(), await signIn()];
-    assert.equal(await textsOf(app, { cookie: ada }, { cookie: bob }, {}), `${ada} ${bob} guest`);
+    assert.equal(
+      await textsOf(app, { cookie: ada }, { cookie: bob }, {}, { cookie: ada }),
+      `${ada} ${bob} guest ${ada}`,
+    );
   }
 });
 
-test("without session(), or after other middleware, an unused session hits the page of a guest", async () => {
-  const cookie = await signIn();
-  for (const middleware of [[cache(db)], [(_, next) => next(), session(db), cache(db)]]) {
+test("middleware that sets a variable only for signed-in visitors keeps the guests' page from them", async () => {
+  const authenticate = (c, next) => (c.req.header("Cookie") && c.set("user", "ada"), next());
+  const app = new Hono().get("/", authenticate, session(db), cache(db), (c) => c.text(c.var.user ?? "guest"));
+  assert.equal(await textsOf(app, {}, { cookie: await signIn() }, {}), "guest ada guest");
+});
+
+test("an inner application shares no page with the session of an outer one", async () => {
+  for (const middleware of [[cache(db)], [session(db), cache(db)]]) {
     db.flushall();
-    assert.equal(await textsOf(counting(middleware), { cookie }, {}, { cookie }), "1 2 2");
+    const inner = new Hono().use(...middleware).get("/", (c) => c.text(c.env.user ?? "guest"));
+    const app = new Hono().get("/", session(db), (c) => {
+      return inner.fetch(c.req.raw, { user: c.var.session.get("user") }, c.executionCtx);
+    });
+    const cookie = await signIn();
+    assert.equal(await textsOf(app, { cookie }, {}, { cookie }), "ada guest ada");
   }
-});
-
-test("an inner application does not store a page for the session of an outer one", async () => {
-  const inner = new Hono().use(cache(db)).get("/", (c) => c.text(c.env.user ?? "guest"));
-  const app = new Hono().get("/", session(db), (c) => {
-    return inner.fetch(c.req.raw, { user: c.var.session.get("user") }, c.executionCtx);
-  });
-  assert.equal(await textsOf(app, { cookie: await signIn() }, {}), "ada guest");
 });
 
 test("a page with a CSP nonce is not stored", async () => {
@@ -217,13 +223,23 @@ test("a page with a CSP nonce is not stored", async () => {
   }
 });
 
-test("a page that reads the session cookie through c.env is not stored", async () => {
-  const app = new Hono().use(session(db), cache(db)).get("/", (c) => c.text(c.env.incoming.headers.cookie));
-  for (const cookie of [await signIn(), await signIn()]) {
-    const response = await app.request("/", { headers: { cookie } }, { incoming: { headers: { cookie } } });
-    assert.equal(await response.text(), cookie);
-    assert.equal(response.headers.get("cache-status"), `${MISS}; detail="request header cookie"`);
+test("a page that reads the cookie through c.env is shared only among guests", async () => {
+  let runs = 0;
+  const app = new Hono()
+    .use(session(db), cache(db))
+    .get("/", (c) => c.text(c.env.incoming.headers.cookie ?? `guest ${++runs}`))
+    .get("/plain", (c) => c.text(String(++runs)));
+  async function visit(path, headers = {}) {
+    const background = [];
+    const context = { waitUntil: (work) => background.push(work) };
+    const text = await (await app.request(path, { headers }, { incoming: { headers } }, context)).text();
+    await Promise.all(background);
+    return text;
   }
+  const cookie = await signIn();
+  const texts = [await visit("/", { cookie }), await visit("/"), await visit("/", { cookie }), await visit("/")];
+  assert.deepEqual(texts, [cookie, "guest 1", cookie, "guest 1"]);
+  assert.deepEqual([await visit("/plain"), await visit("/plain", { cookie })], ["2", "2"]);
 });
 
 test("a sign-out keeps its request alive until it is stored", async () => {

@@ -1,6 +1,7 @@
 // Observes the body of a response without consuming it.
 import type { Context } from "hono";
 import { replaceResponse } from "./context.js";
+import { isRequestTaken } from "./request-watch.js";
 
 /** A body that ends within both of these limits counts as complete when the handler returns. */
 const PROBE_MS = 10;
@@ -45,24 +46,51 @@ export async function isStreaming(c: Context): Promise<boolean> {
   return !headers.has("Content-Length") && !(await copyBody(c, PROBE_BYTES, PROBE_MS));
 }
 
+/** The methods of a context that create a response with a body. */
+const RESPONDERS = ["newResponse", "body", "text", "json", "html"] as const;
+
+/** The bodies of fetched responses, and usually those of strings, are byte streams. Those of Hono's helpers are not. */
+function isByteStream(body: ReadableStream<Uint8Array>): boolean {
+  try {
+    body.getReader({ mode: "byob" }).releaseLock();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Whether a response that this context did not create may be the stream of an application that was given the request. */
+function mayBeMountedStream(c: Context): boolean {
+  const { body, headers } = c.res;
+  return isRequestTaken(c) && body !== null && !headers.has("Content-Length") && !isByteStream(body);
+}
+
 /**
- * Call this before the handler. The returned function says whether the handler has used one of Hono's streaming helpers.
+ * Call this before the handler. The returned function says whether the body may come from one of Hono's streaming helpers.
  * They end the body normally after an error, so a partial body cannot be told from a complete one.
  */
 export function watchStreamHelpers(c: Context): () => boolean {
-  const newResponse = c.newResponse.bind(c) as (...args: unknown[]) => Response;
+  let hasResponded = false;
   let isCalled = false;
-  // stream() sets no header. Its only trace is that it passes a bare stream to this method, which Hono 5 defines as a getter.
-  Object.defineProperty(c, "newResponse", {
-    configurable: true,
-    writable: true,
-    value(...args: unknown[]): Response {
-      isCalled ||= args.length === 1 && args[0] instanceof ReadableStream;
-      return newResponse(...args);
-    },
-  });
-  // Streamed JSX sets Transfer-Encoding. So may a fetched response, which has a Date and does report errors.
-  return () => isCalled || (c.res.headers.has("Transfer-Encoding") && !c.res.headers.has("Date"));
+  for (const name of RESPONDERS) {
+    const respond = c[name] as (...args: unknown[]) => unknown;
+    // Hono 5 defines these methods as getters.
+    Object.defineProperty(c, name, {
+      configurable: true,
+      writable: true,
+      value(...args: unknown[]): unknown {
+        hasResponded ||= args[0] !== null;
+        // stream() sets no header. Its only trace is that it passes a bare stream to this method.
+        isCalled ||= name === "newResponse" && args.length === 1 && args[0] instanceof ReadableStream;
+        return respond.apply(c, args);
+      },
+    });
+  }
+  return () => {
+    // Streamed JSX sets Transfer-Encoding. So may a fetched response, which has a Date and does report errors.
+    const isChunked = c.res.headers.has("Transfer-Encoding") && !c.res.headers.has("Date");
+    return isCalled || isChunked || (!hasResponded && mayBeMountedStream(c));
+  };
 }
 
 /** Runs `action` when the body ends or is cancelled. The client sees the end only after the action has succeeded. */

@@ -3,6 +3,7 @@ import type { Context, MiddlewareHandler } from "hono";
 import { timeoutOf } from "../../cache/breaker.js";
 import { WrongClientError } from "../../client/require-client.js";
 import { type Duration, milliseconds } from "../../errors/duration.js";
+import { LOOK_UP, type Lookup } from "../../cache/handle.js";
 import { Cache } from "../../cache/index.js";
 import { checkEntryOptions } from "../../cache/options.js";
 import { checkOptions, type OptionNames, type Size, toBytes, warnOnce } from "../../errors/options.js";
@@ -11,7 +12,7 @@ import { addVary, type Database, editableHeaders, inBackground, replaceResponse,
 import { clientSource } from "./database.js";
 import { endToEnd, freshnessLifetime, hasDirective, initialAge, listOf } from "./http-caching.js";
 import { personalHeader } from "./personal-headers.js";
-import { hasRequestInEnv, rawRequest, watchRequest } from "./request-watch.js";
+import { mayKnowCookies, rawRequest, watchRequest } from "./request-watch.js";
 import { encodeBody, responseFrom, type StoredResponse } from "./stored-response.js";
 
 /** Options of {@link cache}. */
@@ -64,6 +65,9 @@ const NEVER_CACHED = [101, 206, 304, 412, 416];
 
 /** A slower body is not cached, so that an endless stream stops once its client has disconnected. */
 const MAX_STREAM_MS = 30_000;
+
+/** How long a key stays reserved for the response of a running handler. */
+const MAX_RESPONSE_MS = 120_000;
 
 type Writer = (response: StoredResponse, expiresAt: number) => Promise<void>;
 
@@ -124,14 +128,20 @@ function respondWith(c: Context, stored: StoredResponse, outer: Headers): void {
   replaceResponse(c, response);
 }
 
-/** Notes the state of the tags, so that an invalidation while the handler runs keeps its response out of the cache. */
-async function beginWrite(store: Cache, key: string, tags: readonly string[]): Promise<Writer> {
+/** Says why a request that the cache may answer must not fill it. */
+function refusalOf(method: string, request: Headers): string | undefined {
+  if (method !== "GET") return `method ${method}`;
+  return hasDirective(request, "no-store") ? "request directive no-store" : undefined;
+}
+
+/** Reserves the key, so that an invalidation while the handler runs keeps its response out of the cache. */
+async function beginWrite({ reserve }: Lookup<StoredResponse>, tags: readonly string[]): Promise<Writer> {
   let deadline = 0;
   const ttl = () => Math.max(deadline - Date.now(), 0);
-  const write = await store.begin<StoredResponse>(key, { ttl }).catch((error: unknown) => {
+  const write = await reserve({ ttl }).catch((error: unknown) => {
     // Redis 6 lacks the command options for tags. It can still cache, without invalidating other variants.
     if ((error as { code?: unknown }).code !== "ERR" || tags.length > 0) throw error;
-    return store.begin<StoredResponse>(key, { ttl, tags });
+    return reserve({ ttl, tags });
   });
   return (response, expiresAt) => {
     deadline = expiresAt;
@@ -163,7 +173,8 @@ class ResponseCache {
     const timeout = timeoutOf(options.timeout);
     const clientOf = clientSource("cache", db);
     const onError = (error: unknown, key: string) => this.#report(error, key);
-    this.#storeOf = (c, tags = []) => new Cache(clientOf(c), { prefix, timeout, tags, onError });
+    this.#storeOf = (c, tags = []) =>
+      new Cache(clientOf(c), { prefix, timeout, tags, onError, lockTtl: MAX_RESPONSE_MS });
   }
 
   /** Handles a GET or HEAD request. */
@@ -205,14 +216,14 @@ class ResponseCache {
     const tags = this.#tagsOf(c);
     try {
       const store = this.#storeOf(c, [...tags, ...this.#variantTags(resource)]);
-      const stored = await store.get<StoredResponse>(key);
+      const refusal = refusalOf(c.req.method, request);
+      const entry = refusal === undefined ? await store[LOOK_UP]<StoredResponse>(key) : undefined;
+      const stored = entry ? entry.value : await store.get<StoredResponse>(key);
       if (stored && this.#mayServe(stored, personal, request)) {
         respondWith(c, stored, outer);
         return undefined;
       }
-      if (c.req.method !== "GET") return miss(`method ${c.req.method}`);
-      if (hasDirective(request, "no-store")) return miss("request directive no-store");
-      return miss(await beginWrite(store, key, tags));
+      return miss(entry ? await beginWrite(entry, tags) : refusal!);
     } catch (error) {
       this.#report(error, key);
       return miss("database error");
@@ -229,7 +240,8 @@ class ResponseCache {
     if (usesSession(c)) return "session used";
     if (hasNonce(c)) return "CSP nonce";
     if (personal && !isPublic) return `request header ${personal}`;
-    if (!isPublic && this.#mayDependOnCookie(c)) return "request header cookie";
+    // Not every way to read a cookie can be watched, so even an unused session must not fill the cache.
+    if (this.#hasUnkeyedCookie(c) && !isPublic) return "request header cookie";
     const obstacle = this.#obstacleIn(c.res.status, headers) ?? (await this.#applyCacheControl(c, headers));
     if (obstacle) return obstacle;
     if (typeof write === "string") return write;
@@ -295,18 +307,8 @@ class ResponseCache {
     return !personal && (audience === "anonymous" || (audience === "cookieless" && !request.has("Cookie")));
   }
 
-  /** Whether the application may have read cookies that are not in the key. */
-  #readsCookies(c: Context): boolean {
-    return watchRequest(c).hasRevealedCookies && !this.#vary.includes("cookie");
-  }
-
-  /** Whether the response may depend on the request's session cookie, although the session is unused. */
-  #mayDependOnCookie(c: Context): boolean {
-    if (!rawRequest(c).headers.has("Cookie") || this.#vary.includes("cookie")) return false;
-    // The session may belong to an outer application, which has passed its contents on.
-    if (stateOf(c).sessions.length === 0) return true;
-    const { followsMiddleware, hasRevealedCookies } = watchRequest(c);
-    return followsMiddleware || hasRevealedCookies || hasRequestInEnv(c);
+  #hasUnkeyedCookie(c: Context): boolean {
+    return rawRequest(c).headers.has("Cookie") && !this.#vary.includes("cookie");
   }
 
   /** Returns the status or header that forbids serving the response for other requests with the same key, if any. */
@@ -345,10 +347,8 @@ class ResponseCache {
     const chunks = await copyBody(c, this.#maxBytes, MAX_STREAM_MS);
     // A streaming handler can use the session until its body ends, and may end it early if the client has left.
     if (!chunks || usesSession(c) || rawRequest(c).signal?.aborted) return;
-    if (head.audience === "anonymous" && this.#readsCookies(c)) {
-      if (rawRequest(c).headers.has("Cookie")) return;
+    if (head.audience === "anonymous" && mayKnowCookies(c) && !this.#vary.includes("cookie"))
       head = { ...head, audience: "cookieless" };
-    }
     const body = encodeBody(chunks, new Headers(head.headers));
     if (body) await write({ ...head, ...body }, expiresAt);
   }

@@ -18,9 +18,9 @@ export interface Admission {
 export interface RequestWatch {
   /** The `c.req` from before the watch began. Using it does not count. */
   readonly request: Context["req"];
-  /** Whether other middleware ran before the watch began, and so may have authenticated the visitor by a cookie. */
-  readonly followsMiddleware: boolean;
-  /** Whether the application has had access to the `Cookie` header. */
+  /** The `c.env` from before the watch began. */
+  readonly env: unknown;
+  /** Whether the application may have read the `Cookie` header, other than through `c.req.raw`. */
   hasRevealedCookies: boolean;
 }
 

@@ -3,7 +3,7 @@
 // harmless headers: `CF-Access-Jwt-Assertion` with `CF-Ray`, and `X-Forwarded-User` with `X-Forwarded-For`.
 import type { Context } from "hono";
 import { stateOf } from "./context.js";
-import { rawRequest } from "./request-watch.js";
+import { mayKnowCookies, rawRequest } from "./request-watch.js";
 import { cookiesIn, hasIdForm, isOwnId } from "./session-id.js";
 
 /** The headers that clients and proxies add to the requests of every visitor, by their source. */
@@ -54,7 +54,7 @@ const SENT_FOR_EVERYONE = {
 
 const IMPERSONAL = new Set(Object.values(SENT_FOR_EVERYONE).flatMap((names) => names.split(/\s+/)));
 
-/** Cachelet's sessions report their use, so their cookies alone do not make a response personal. */
+/** Cachelet's sessions report their use, so a request with only their cookies may receive the response of a guest. */
 function hasOnlySessions(c: Context, header: string): boolean {
   const isOpen = (name: string) => stateOf(c).sessions.some(({ cookie }) => cookie === name);
   return cookiesIn(header).every(([name, value]) => isOwnId(value) || (isOpen(name) && hasIdForm(value)));
@@ -64,7 +64,7 @@ function hasOnlySessions(c: Context, header: string): boolean {
 export function personalHeader(c: Context, vary: readonly string[]): string | undefined {
   for (const [name, value] of rawRequest(c).headers) {
     if (IMPERSONAL.has(name) || vary.includes(name)) continue;
-    if (name !== "cookie" || !hasOnlySessions(c, value)) return name;
+    if (name !== "cookie" || mayKnowCookies(c) || !hasOnlySessions(c, value)) return name;
   }
   return undefined;
 }

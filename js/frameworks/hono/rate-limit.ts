@@ -8,7 +8,7 @@ import { checkAmount, type RateLimiterOptions, settingsOf } from "../../rate-lim
 import { type Database, editableHeaders, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
 import { callerOf, claimCounter, endRegistration, registerCall } from "./rate-limit-calls.js";
-import { rawRequest } from "./request-watch.js";
+import { rawEnv, rawRequest } from "./request-watch.js";
 
 /** Options of {@link rateLimit}, which include those of `rateLimiter()`. */
 export type RateLimitOptions = RateLimiterOptions & {
@@ -32,7 +32,7 @@ const PRIVATE_NETWORK = /^(?:10\.|127\.|192\.168\.|172\.(?:1[6-9]|2\d|3[01])\.|:
 const PROXY_HEADERS = ["X-Forwarded-For", "X-Real-IP", "Forwarded"];
 
 function visitorKey(c: Context): string {
-  const { incoming, remoteAddr } = (c.env ?? {}) as ServerBindings;
+  const { incoming, remoteAddr } = (rawEnv(c) ?? {}) as ServerBindings;
   // Cloudflare sets its headers. On any other platform, the visitor could choose them.
   const address = isWorkers ? connectingIp(rawRequest(c)) : (incoming?.socket?.remoteAddress ?? remoteAddr?.hostname);
   // A call of `app.request()` has no visitor.

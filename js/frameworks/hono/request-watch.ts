@@ -5,19 +5,31 @@
 import type { Context } from "hono";
 import { type RequestWatch, stateOf } from "./context.js";
 
+/** The variables of Hono's own middleware that say nothing about the visitor. */
+const IMPERSONAL_VARIABLES = ["requestId", "secureHeadersNonce", "metric", "language"];
+
+/** The requests that an application has taken from `c.req.raw`, possibly to pass them to another application. */
+const taken = new WeakSet<Request>();
+
 /** `header()` without a name returns all headers. */
 const revealsCookie = (method: string | symbol, name: unknown): boolean =>
   method === "header" && (!name || String(name).toLowerCase() === "cookie");
 
-/** Starts to watch `c.req`, unless earlier middleware has. */
+/** Earlier middleware cannot be watched. If it has authenticated the visitor, it has left the result in a variable. */
+const hasVariables = (c: Context): boolean => Object.keys(c.var).some((name) => !IMPERSONAL_VARIABLES.includes(name));
+
+/** Whether a member of `c.env` is the request in another form, as Node's `incoming` is. */
+const isRequest = (value: unknown): boolean => typeof (value as { headers?: unknown } | null)?.headers === "object";
+
+/** Starts to watch `c.req` and `c.env`, unless earlier middleware has. */
 export function watchRequest(c: Context): RequestWatch {
   const state = stateOf(c);
   if (state.watch) return state.watch;
-  const watch: RequestWatch = { request: c.req, followsMiddleware: c.req.routeIndex > 0, hasRevealedCookies: false };
+  const watch: RequestWatch = { request: c.req, env: c.env, hasRevealedCookies: hasVariables(c) };
   // Hono's own methods get the real object, so that their uses of `raw` do not count.
   const value = new Proxy(watch.request, {
     get(request, key) {
-      watch.hasRevealedCookies ||= key === "raw";
+      if (key === "raw") taken.add(request.raw);
       const member: unknown = Reflect.get(request, key);
       if (typeof member !== "function" || key === "constructor") return member;
       return (...args: unknown[]): unknown => {
@@ -25,15 +37,31 @@ export function watchRequest(c: Context): RequestWatch {
         return member.apply(request, args);
       };
     },
-    set: (request, key, member) => Reflect.set(request, key, member),
+    set(request, key, member) {
+      watch.hasRevealedCookies ||= key === "raw";
+      return Reflect.set(request, key, member);
+    },
   });
   Object.defineProperty(c, "req", { value, configurable: true });
+  if (Object.values(c.env ?? {}).some(isRequest))
+    c.env = new Proxy(c.env, {
+      get(env, key) {
+        const member: unknown = Reflect.get(env, key);
+        watch.hasRevealedCookies ||= isRequest(member);
+        return member;
+      },
+    });
   return (state.watch = watch);
 }
 
-/** Whether `c.env` holds the request too, as Node's `incoming` does. Reads through it cannot be watched. */
-export const hasRequestInEnv = (c: Context): boolean =>
-  Object.values<{ headers?: unknown } | undefined>(c.env ?? {}).some((value) => typeof value?.headers === "object");
-
 /** Returns `c.req.raw` for Cachelet's own use, which does not count as reading the cookies. */
 export const rawRequest = (c: Context): Request => (stateOf(c).watch?.request ?? c.req).raw;
+
+/** Returns `c.env` for Cachelet's own use, which does not count as reading the cookies. */
+export const rawEnv = (c: Context): unknown => stateOf(c).watch?.env ?? c.env;
+
+/** Whether this application or an outer one has used `c.req.raw`. */
+export const isRequestTaken = (c: Context): boolean => taken.has(rawRequest(c));
+
+/** Whether the application may have read the request's cookies so far. */
+export const mayKnowCookies = (c: Context): boolean => watchRequest(c).hasRevealedCookies || isRequestTaken(c);
