@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { open } from "cachelet";
 import { createCache } from "cachelet/cache";
 import { openCluster } from "cachelet/cluster";
+import { cluster } from "cachelet/durable-object/client";
 import { cache, session } from "cachelet/hono";
 import { restHandler, upgradeWebSocket } from "cachelet/http";
 import { keyvStore } from "cachelet/keyv";
@@ -90,4 +91,10 @@ test("a Durable Object accepts memoryLimit as a string, and cluster() refuses an
   const { config, message } = await (await worker.dispatchFetch("http://worker/")).json();
   assert.deepEqual(config, { maxmemory: String(8 << 20) });
   assert.match(message, /^cluster\(\) has no option "region"/);
+});
+
+test("a promise for denoKV(), and shards that are missing or a string, are errors that say so", () => {
+  assert.throws(() => denoKV(Promise.resolve({})), /got a promise\. Pass await Deno\.openKv\(\)/);
+  assert.throws(() => cluster({}), /shards must be an integer .* got undefined/);
+  assert.throws(() => cluster({}, { shards: "4" }), /got the string "4"/);
 });
