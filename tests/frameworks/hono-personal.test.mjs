@@ -259,6 +259,16 @@ test("a sign-out keeps its request alive until it is stored", async () => {
   assert.deepEqual(db.keys("hono:session:*"), []);
 });
 
+test("a guest's ID stays the same once it has been read", async () => {
+  const app = new Hono()
+    .use(session(db))
+    .get("/add", (c) => c.json(db.hincrby(`cart:${c.var.session.id}`, "tea", 1)))
+    .get("/look", (c) => c.text(c.var.session.get("user") ?? "guest"));
+  assert.equal((await send(app, "/look")).cookie, undefined);
+  const { cookie } = await send(app, "/add");
+  assert.equal((await send(app, "/add", { cookie })).text, "2");
+});
+
 test("a session's ID is not accepted in another session's cookie", async () => {
   const id = (await signIn()).split("=")[1];
   const userIn = async (cookie) => {

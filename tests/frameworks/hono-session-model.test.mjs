@@ -20,7 +20,8 @@ mock.method(console, "warn", () => {});
 /** Each handler gets a name that no overlapping request has. */
 const HANDLERS = {
   ignore: () => {},
-  read: (s) => (s.get("user"), s.id),
+  read: (s) => s.get("user"),
+  "read the ID": (s) => (s.get("user"), s.id),
   set: (s, name) => s.set(name, 1),
   push: (s, name) => s.get("cart")?.push(name),
   delete: (s) => s.delete("cart"),
@@ -145,10 +146,11 @@ function allowedUsers(kinds, before, { hadCookie, isAmbiguous }) {
   const signIns = kinds.flatMap((kind, at) => (kind.startsWith("sign in") ? ["abc"[at]] : []));
   if (kinds.includes("sign out")) return [...signIns, undefined];
   if (signIns.length === 0) return [before.user];
+  const startsSession = kinds.includes("set") || kinds.includes("read the ID");
   // Nothing connects the requests of a browser without a cookie.
-  const isUnconnected = !hadCookie && kinds.includes("set");
+  const isUnconnected = !hadCookie && startsSession;
   // While a write ends two live sessions, a sign-in can read from the second, and so loses it as to a sign-out.
-  const mayReadEnded = isAmbiguous && kinds.includes("set") && kinds.includes("sign in after a read");
+  const mayReadEnded = isAmbiguous && startsSession && kinds.includes("sign in after a read");
   return isUnconnected || mayReadEnded ? [...signIns, undefined] : signIns;
 }
 

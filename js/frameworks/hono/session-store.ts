@@ -5,7 +5,7 @@
 //   \0moved      The session has a new ID. This hash remains briefly, but cannot be loaded.
 //   \0link:ID    The previous or next ID of the session. A sign-out follows these, so it wins a race with a regeneration.
 //   \0changed    A regeneration from this ID also changed values, as a sign-in does.
-//   \0emptied    Keeps the hash once its last value has been deleted, so that concurrent requests find the session.
+//   \0emptied    Keeps a hash that has no values, so that concurrent requests find the session.
 //
 // A sign-in that starts a new session leaves the key `ID:replaced` for each previous ID. That key does not name the new
 // session. It is separate, because to a regeneration any hash under the old ID means that the session has not ended.
@@ -114,7 +114,7 @@ export class SessionStore {
     return this.#guard("save", "force", async () => {
       await this.#client
         .multi()
-        .call("HSET", key, ...[...fields].flat())
+        .call("HSET", key, ...(fields.size > 0 ? [...fields].flat() : [EMPTIED, "1"]))
         .pexpire(key, this.#ttl)
         .exec();
     });

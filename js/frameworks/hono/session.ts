@@ -52,7 +52,7 @@ export class Session {
     this.#values = new Map([...(this.#saved?.fields ?? NONE)].map(([name, text]) => [name, fromField(text)]));
   }
 
-  /** The session ID. Keep it secret: anyone who knows it can act as the visitor. */
+  /** The session ID. Reading it starts a guest's session. Keep it secret: anyone who knows it can act as the visitor. */
   get id(): string {
     this.#use();
     this.#hasRead ||= this.#id !== undefined && this.#id === this.#lookup.session?.id;
@@ -133,7 +133,10 @@ export class Session {
     const saved = this.#saved;
     const isUnmoved = saved !== undefined && saved.id === this.#id;
     // A session that was empty before moves like any other, because ending it would undo a concurrent sign-in.
-    const isKept = fields.size > 0 || (saved?.fields.size === 0 && !this.#mustDestroy);
+    const wasEmpty = saved?.fields.size === 0 && !this.#mustDestroy;
+    // The application may have stored data under a guest's ID, so the next request must have the same one.
+    const hasGivenId = !saved && this.#id !== undefined && !this.#isRegenerated;
+    const isKept = fields.size > 0 || wasEmpty || hasGivenId;
     if (!this.#isCookieFinal) this.#hasCookie = isUnmoved || (isKept && canSetCookie);
     this.#isCookieFinal = true;
     if (isUnmoved) return this.#update(saved, fields, renew);
