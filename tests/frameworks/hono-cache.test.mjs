@@ -138,15 +138,22 @@ test("the key includes the origin, and distinguishes generated keys and request 
 test("an entry of an earlier release is a miss, even if it says public", async () => {
   const entry = { status: 200, headers: [["cache-control", PUBLIC]], body: "old", isBytes: false, at: Date.now() };
   const store = createCache(db, { prefix: "hono:cache:" });
-  const cases = [
-    ["1", entry],
-    ["1", { ...entry, vary: [] }],
-    ["old", { ...entry, vary: [], audience: "anonymous" }],
-  ];
-  for (const [expected, stored] of cases) {
+  for (const stored of [entry, { ...entry, vary: [] }]) {
     await store.set('["http://localhost/"]', stored);
-    assert.equal(await textOf(counting(), "/"), expected);
+    assert.equal(await textOf(counting(), "/"), "1");
   }
+  const current = await store.get('["http://localhost/"]');
+  await store.set('["http://localhost/"]', { ...current, body: "stored" });
+  assert.equal(await textOf(counting(), "/"), "stored");
+});
+
+test("applications that see the same URL do not get each other's pages", async () => {
+  const cached = cache(db);
+  const blog = new Hono().get("/", cached, (c) => c.text("blog"));
+  const shop = new Hono().get("/", cached, (c) => c.text("shop"));
+  const texts = [];
+  for (const app of [blog, shop, blog]) texts.push(await textOf(app, "/"));
+  assert.deepEqual(texts, ["blog", "shop", "blog"]);
 });
 
 test("responses of the streaming helpers are not stored, because they hide errors", async (t) => {
@@ -162,6 +169,12 @@ test("responses of the streaming helpers are not stored, because they hide error
         renderToReadableStream(jsx(fail, {}), () => {}),
         200,
         chunked,
+      ),
+    (c) =>
+      c.body(
+        renderToReadableStream(jsx(fail, {}), () => {}),
+        200,
+        { "Content-Type": "text/html" },
       ),
   ];
   for (const handler of handlers) {
@@ -436,6 +449,44 @@ test("a running handler does not store its response after an invalidation", asyn
       assert.deepEqual([text, headers["cache-status"]], ["new", "Cachelet; hit"], name);
     }
   }
+});
+
+test("a POST that changes the page while it streams invalidates it again at its end", async () => {
+  let version = "old";
+  const gate = createGate();
+  const app = new Hono()
+    .use(cache(db))
+    .get("/", (c) => c.text(version))
+    .post("/", (c) => stream(c, () => gate.pass().then(() => void (version = "new"))));
+  const { finish } = await start(app, "/", {}, { method: "POST" });
+  assert.equal(await textOf(app, "/"), "old");
+  gate.open();
+  await finish();
+  assert.equal(await textOf(app, "/"), "new");
+});
+
+test("an invalidation that failed is repeated before the URL is served again", async () => {
+  const closed = await open();
+  await closed.close();
+  let current = db;
+  let runs = 0;
+  const createApp = () =>
+    new Hono().use(cache(() => current, { onError() {} })).all("/", (c) => c.text(String(++runs)));
+  await send(createApp(), "/");
+  current = closed;
+  await send(createApp(), "/", {}, { method: "POST" });
+  current = db;
+  assert.deepEqual([await textOf(createApp(), "/"), await textOf(createApp(), "/")], ["3", "3"]);
+});
+
+test("a response whose tags are known only after the handler is not stored", async () => {
+  const app = new Hono().get(
+    "/",
+    cache(db, { tags: (c) => c.var.tags ?? [] }),
+    (c) => (c.set("tags", ["a"]), c.text("")),
+  );
+  assert.match((await send(app, "/")).headers["cache-status"], /tags changed while the handler ran/);
+  assert.deepEqual(storedKeys(), []);
 });
 
 test("a request that stores nothing does not keep others from storing", async () => {

@@ -6,6 +6,7 @@ import { keySlot } from "../../client/scatter.js";
 import type { Arg } from "../../engine/types.js";
 import type { ReplyError } from "../../errors/index.js";
 import type { Decoder } from "../../resp/codec.js";
+import { fnv1a } from "../../resp/fnv.js";
 import { type CacheletStub, objectEndpoint } from "../endpoint.js";
 import type { RpcReplies } from "../rpc.js";
 import {
@@ -67,9 +68,7 @@ class Known {
     this.table = table;
     this.owners = ownersOf(table);
     const runs = String(table.runs);
-    // FNV-1a.
-    const mix = (hash: number, digit: string) => Math.imul(hash ^ digit.charCodeAt(0), 0x01000193) >>> 0;
-    this.layout = runs === this.#initialRuns ? 0 : Array.from(runs).reduce(mix, 0x811c9dc5);
+    this.layout = runs === this.#initialRuns ? 0 : fnv1a(runs);
     this.shards = [...new Set(table.runs.map(([shard]) => shard))].sort((a, b) => a - b);
   }
 

@@ -71,6 +71,7 @@ function mayBeMountedStream(c: Context): boolean {
  */
 export function watchStreamHelpers(c: Context): () => boolean {
   let hasResponded = false;
+  let hasStreamed = false;
   let isCalled = false;
   for (const name of RESPONDERS) {
     const respond = c[name] as (...args: unknown[]) => unknown;
@@ -79,17 +80,23 @@ export function watchStreamHelpers(c: Context): () => boolean {
       configurable: true,
       writable: true,
       value(...args: unknown[]): unknown {
-        hasResponded ||= args[0] !== null;
-        // stream() sets no header. Its only trace is that it passes a bare stream to this method.
-        isCalled ||= name === "newResponse" && args.length === 1 && args[0] instanceof ReadableStream;
+        const [body] = args;
+        hasResponded ||= body !== null;
+        if (body instanceof ReadableStream && !isByteStream(body)) {
+          hasStreamed = true;
+          // stream() sets no header. Its only trace is that it passes a bare stream to this method.
+          isCalled ||= name === "newResponse" && args.length === 1;
+        }
         return respond.apply(c, args);
       },
     });
   }
   return () => {
-    // Streamed JSX sets Transfer-Encoding. So may a fetched response, which has a Date and does report errors.
-    const isChunked = c.res.headers.has("Transfer-Encoding") && !c.res.headers.has("Date");
-    return isCalled || isChunked || (!hasResponded && mayBeMountedStream(c));
+    const { headers } = c.res;
+    // Streamed JSX is HTML, and usually sets Transfer-Encoding. So may a fetched response, which has a Date and reports errors.
+    const isHtmlStream = hasStreamed && /html/i.test(headers.get("Content-Type") ?? "");
+    const isChunked = headers.has("Transfer-Encoding") && !headers.has("Date");
+    return isCalled || isHtmlStream || isChunked || (!hasResponded && mayBeMountedStream(c));
   };
 }
 

@@ -1,18 +1,20 @@
 // The response cache middleware.
 import type { Context, MiddlewareHandler } from "hono";
 import { timeoutOf } from "../../cache/breaker.js";
+import { ReplyStore, type StoredEntry } from "../../client/core/reply-store.js";
 import { WrongClientError } from "../../client/require-client.js";
 import { type Duration, milliseconds } from "../../errors/duration.js";
 import { LOOK_UP, type Lookup } from "../../cache/handle.js";
 import { Cache } from "../../cache/index.js";
 import { checkEntryOptions } from "../../cache/options.js";
 import { checkOptions, type OptionNames, type Size, toBytes, warnOnce } from "../../errors/options.js";
-import { copyBody, isStreaming, watchStreamHelpers } from "./body.js";
+import { beforeBodyEnds, copyBody, isStreaming, watchStreamHelpers } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
 import { endToEnd, freshnessLifetime, hasDirective, initialAge, listOf } from "./http-caching.js";
 import { personalHeader } from "./personal-headers.js";
 import { mayKnowCookies, rawRequest, watchRequest } from "./request-watch.js";
+import { fingerprintOfHandlers } from "./routes.js";
 import { encodeBody, responseFrom, type StoredResponse } from "./stored-response.js";
 
 /** Options of {@link cache}. */
@@ -30,9 +32,9 @@ export interface ResponseCacheOptions {
   cacheableStatusCodes?: readonly number[];
   /** Replaces the path and query in the cache key. The scheme, host and forwarded host are always part of the key. */
   keyGenerator?: (c: Context) => string | Promise<string>;
-  /** Tags for `createCache(db, { prefix }).deleteByTag()`. */
+  /** Tags for `createCache(db, { prefix }).deleteByTag()`. A function must know them before the handler runs. */
   tags?: readonly string[] | ((c: Context) => readonly string[]);
-  /** Key prefix. Default: `hono:cache:`. */
+  /** Key prefix. Give each mounted application its own, because they see the same URLs. Default: `hono:cache:`. */
   prefix?: string;
   /** Maximum size of a cached response, in bytes or as a string such as `"256kb"`. Default: 1 MiB. */
   maxBytes?: Size;
@@ -69,6 +71,10 @@ const MAX_STREAM_MS = 30_000;
 /** How long a key stays reserved for the response of a running handler. */
 const MAX_RESPONSE_MS = 120_000;
 
+/** The resources whose invalidation has not succeeded yet. An application may be created for each request, so it cannot own them. */
+const outdated = /* @__PURE__ */ new ReplyStore<StoredEntry>();
+const OUTDATED_LIMITS = { maxBytes: 1 << 20 };
+
 type Writer = (response: StoredResponse, expiresAt: number) => Promise<void>;
 
 /** What the cache knows about a request that it passes to the handler. */
@@ -76,6 +82,10 @@ interface Miss {
   key: string;
   /** The headers that earlier middleware has set for this request. */
   outer: Headers;
+  /** The fingerprint of the code that produces the response. */
+  handlers: string;
+  /** The tags whose invalidation keeps the response out of the cache. */
+  tags: readonly string[];
   /** The name of a request header that may identify the visitor. */
   personal: string | undefined;
   /** Stores the response, or says why the request does not allow that. */
@@ -209,17 +219,19 @@ class ResponseCache {
     // Reading c.res instead would make Hono prefer these headers to the handler's.
     const outer = c.newResponse(null, { status: 200 }).headers;
     const personal = personalHeader(c, this.#vary);
-    const miss = (write: Miss["write"]): Miss => ({ key, outer, personal, write });
+    const handlers = fingerprintOfHandlers(c);
+    const tags = this.#tagsOf(c);
+    const miss = (write: Miss["write"]): Miss => ({ key, outer, handlers, tags, personal, write });
     if (usesSession(c)) return miss("session used");
     const precondition = HANDLER_HEADERS.find((name) => request.has(name));
     if (precondition) return miss(`request header ${precondition}`);
-    const tags = this.#tagsOf(c);
     try {
+      if (!outdated.isEmpty && outdated.get(this.#nameOf(resource))) await this.#remove(c, resource);
       const store = this.#storeOf(c, [...tags, ...this.#variantTags(resource)]);
       const refusal = refusalOf(c.req.method, request);
       const entry = refusal === undefined ? await store[LOOK_UP]<StoredResponse>(key) : undefined;
       const stored = entry ? entry.value : await store.get<StoredResponse>(key);
-      if (stored && this.#mayServe(stored, personal, request)) {
+      if (stored?.handlers === handlers && this.#mayServe(stored, personal, request)) {
         respondWith(c, stored, outer);
         return undefined;
       }
@@ -232,7 +244,7 @@ class ResponseCache {
 
   /** Starts to store the handler's response, or returns the reason not to. */
   async #offer(c: Context, miss: Miss, requestedAt: number): Promise<string | undefined> {
-    const { key, outer, personal, write } = miss;
+    const { key, outer, handlers, tags, personal, write } = miss;
     const receivedAt = Date.now();
     const headers = new Headers(c.res.headers);
     const isPublic = handlerSaysPublic(c, outer);
@@ -245,6 +257,7 @@ class ResponseCache {
     const obstacle = this.#obstacleIn(c.res.status, headers) ?? (await this.#applyCacheControl(c, headers));
     if (obstacle) return obstacle;
     if (typeof write === "string") return write;
+    if (this.#tagsOf(c).some((tag) => !tags.includes(tag))) return "tags changed while the handler ran";
 
     const at = receivedAt - initialAge(headers, requestedAt, receivedAt);
     const lifetime = freshnessLifetime(headers, receivedAt);
@@ -253,7 +266,7 @@ class ResponseCache {
     // Headers from earlier middleware, such as a request ID or CORS, belong to this request only. So does its quota.
     const own = [...endToEnd(headers)].filter(([name, value]) => outer.get(name) !== value && name !== "ratelimit");
     const audience = isPublic ? "everyone" : "anonymous";
-    const head = { status: c.res.status, headers: own, at, vary: this.#vary, audience } as const;
+    const head = { status: c.res.status, headers: own, at, vary: this.#vary, handlers, audience } as const;
     inBackground(
       c,
       this.#store(c, write, head, expiresAt).catch((error: unknown) => this.#report(error, key)),
@@ -261,17 +274,38 @@ class ResponseCache {
     return undefined;
   }
 
-  /** Removes the responses for the request's URL, as RFC 9111 requires after an unsafe method succeeds. */
-  async invalidate(c: Context): Promise<void> {
+  /** Handles a request with an unsafe method. If it succeeds, RFC 9111 requires that its URL is invalidated. */
+  async change(c: Context, next: () => Promise<void>): Promise<void> {
+    const usedStreamHelper = watchStreamHelpers(c);
+    await next();
+    if (!c.finalized || c.res.status >= 400) return;
+    await this.#invalidate(c);
+    // A stream's callback may make its change only now.
+    if (usedStreamHelper()) beforeBodyEnds(c, () => this.#invalidate(c));
+  }
+
+  async #invalidate(c: Context): Promise<void> {
     let key = c.req.url;
     try {
       const resource = await this.#resourceOf(c);
       key = this.#keyOf(c, resource);
-      const store = this.#storeOf(c);
-      await Promise.all([store.delete(key), store.deleteByTag(...this.#variantTags(resource))]);
+      await this.#remove(c, resource);
     } catch (error) {
       this.#report(error, key);
     }
+  }
+
+  /** Removes all variants of a resource. If that fails, the next lookup of the resource tries again. */
+  async #remove(c: Context, resource: unknown): Promise<void> {
+    const pending = { id: this.#nameOf(resource), keys: [], size: 0 };
+    outdated.add(pending, OUTDATED_LIMITS);
+    const store = this.#storeOf(c);
+    await Promise.all([store.delete(this.#keyOf(c, resource)), store.deleteByTag(...this.#variantTags(resource))]);
+    outdated.delete(pending);
+  }
+
+  #nameOf(resource: unknown): string {
+    return JSON.stringify([this.#options.prefix, resource]);
   }
 
   /** A generated key is paired with the origin, so it cannot equal a URL or another origin's key. */
@@ -378,7 +412,6 @@ export function cache(db: Database, options: ResponseCacheOptions = {}): Middlew
   return async function cache(c, next) {
     const { method } = c.req;
     if (method === "GET" || method === "HEAD") return responses.serve(c, next);
-    await next();
-    if (!SAFE_METHODS.includes(method) && c.finalized && c.res.status < 400) await responses.invalidate(c);
+    return SAFE_METHODS.includes(method) ? next() : responses.change(c, next);
   };
 }

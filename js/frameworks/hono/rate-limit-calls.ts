@@ -12,16 +12,12 @@
 import type { Context } from "hono";
 import { ReplyStore, type StoredEntry } from "../../client/core/reply-store.js";
 import { soon } from "../../timing/timers.js";
+import { currentRoute } from "./routes.js";
 
 /** A call of `rateLimit()`. When an application is created again later, its calls are the same objects. */
 export interface Call {
   /** The routes on which it has run. */
   readonly routes: Set<string>;
-}
-
-interface Route {
-  readonly method: string;
-  readonly path: string;
 }
 
 const REMEDY =
@@ -64,22 +60,11 @@ export function endRegistration(): void {
 
 /** Notes that a call is about to use a counter for this request. */
 export function claimCounter(call: Call, counter: string, c: Context): void {
-  const route = routeOf(c);
+  const route = currentRoute(c);
   call.routes.add(route);
   const other = users.get(counter)?.call;
   if (other === call) return;
   if (other && ![...other.routes].some((one) => call.routes.has(one)))
     throw new TypeError(`rateLimit() on ${route} would share its counters with ${[...other.routes][0]}. ${REMEDY}`);
   users.add({ id: counter, keys: [], size: 0, call }, USER_LIMITS);
-}
-
-/**
- * The pattern on which the running middleware was mounted. Hono is not imported at run time, so this reads the property
- * that `hono/route` reads, whose key is a symbol.
- */
-function routeOf({ req }: Context): string {
-  const [key] = Object.getOwnPropertySymbols(Object.getPrototypeOf(req));
-  const matches = key && (Reflect.get(req, key) as [[[unknown, Route]][]] | undefined)?.[0];
-  const route = matches?.[req.routeIndex]?.[0]?.[1];
-  return route ? `${route.method} ${route.path}` : "";
 }

@@ -13,6 +13,8 @@ export interface StoredResponse {
   at: number;
   /** The names of the request headers whose values are in the key. */
   vary: readonly string[];
+  /** The fingerprint of the code that produced it. Other code gets a miss. */
+  handlers?: string;
   /**
    * Who may receive it: everyone if the handler said `public`, or else only requests without personal headers. If the
    * application looked for cookies, a session cookie is personal too. An entry without this field may hold a visitor's data, and is a miss.
