@@ -7,15 +7,16 @@ import { build } from "esbuild";
 export async function packed(wasm) {
   const text = gzipSync(wasm, { level: 9 }).toString("base64");
   const contents = `import { gunzipSync } from "fflate";
+import { fromBase64 } from "../js/resp/base64.ts";
 const text = "${text}";
-export const engineBytes = () => gunzipSync(Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0)));`;
+export const engineBytes = () => gunzipSync(fromBase64(text));`;
   const { outputFiles } = await build({
     stdin: { contents, resolveDir: import.meta.dirname ?? "." },
     bundle: true,
     write: false,
     format: "esm",
     minify: true,
-    target: "es2022",
+    target: "es2025",
     charset: "ascii",
   });
   return `// Written by scripts/build.mjs: the engine, packed. It is unpacked by fflate, (c) Arjun Barrett, MIT licence.

@@ -65,7 +65,7 @@ export async function site() {
     bundle: true,
     minify: true,
     format: "esm",
-    target: "es2022",
+    target: "es2025",
     metafile: true,
     absWorkingDir: root,
     logLevel: "warning",

@@ -17,7 +17,7 @@ export async function vendor(file, library) {
     allowOverwrite: true,
     bundle: true,
     format: "esm",
-    target: "es2022",
+    target: "es2025",
     absWorkingDir: root,
     banner: { js: `/*! Contains ${library}.\n\n${license}*/` },
     // Parcel adds a polyfill for each global of Node.js that a module names.

@@ -12,4 +12,4 @@ export function setSource(source: Source): void {
 export const chance = (): Uint32Array => quicker() ?? crypto.getRandomValues(new Uint32Array(2));
 
 /** An ID of 96 random bits, which no other process will choose. */
-export const randomId = (): string => btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(12))));
+export const randomId = (): string => crypto.getRandomValues(new Uint8Array(12)).toBase64();

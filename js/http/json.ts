@@ -1,7 +1,7 @@
 // The JSON of Upstash's REST protocol. Requests are arrays of scalars, read by hand for two reasons: numbers keep the
 // digits they were sent with, and what is not allowed is refused in the words that their clients know. Replies are
 // written by hand because integers may have more digits than a JavaScript number.
-import { isBytes, toBase64 } from "../resp/bytes.js";
+import { isBytes } from "../resp/bytes.js";
 import { ReplyError } from "../errors/index.js";
 import type { Reply } from "../resp/codec.js";
 
@@ -118,9 +118,9 @@ export function itemOf(reply: Reply, base64: boolean): string {
 /** A reply as JSON. `base64` encodes every string, status replies too. */
 export function jsonOf(reply: Reply, base64: boolean): string {
   if (reply === null) return "null";
-  if (typeof reply === "string") return base64 ? `"${toBase64(encoder.encode(reply))}"` : JSON.stringify(reply);
+  if (typeof reply === "string") return base64 ? `"${encoder.encode(reply).toBase64()}"` : JSON.stringify(reply);
   if (typeof reply === "number" || typeof reply === "bigint" || typeof reply === "boolean") return String(reply);
-  if (isBytes(reply)) return base64 ? `"${toBase64(reply)}"` : JSON.stringify(decoder.decode(reply));
+  if (isBytes(reply)) return base64 ? `"${reply.toBase64()}"` : JSON.stringify(decoder.decode(reply));
   if (Array.isArray(reply)) return `[${reply.map((item) => jsonOf(item, base64)).join(",")}]`;
   if (reply instanceof ReplyError) return `{"error":${JSON.stringify(reply.message)}}`;
   return `[${Object.entries(reply).map(([key, value]) => `${jsonOf(key, base64)},${jsonOf(value, base64)}`).join(",")}]`;

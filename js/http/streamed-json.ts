@@ -1,6 +1,5 @@
 // Converts a large RESP2 reply to the REST API's JSON, one chunk at a time. Decoded or as JSON, the whole reply could take
 // several times its size.
-import { toBase64 } from "../resp/bytes.js";
 import { concat, Decoder } from "../resp/codec.js";
 import { encode, readText } from "../resp/text.js";
 import { itemOf, jsonOf } from "./json.js";
@@ -85,7 +84,7 @@ export class JsonTail implements Tail {
       const piece = bytes.subarray(0, length);
       length -= piece.length;
       this.#decoder.at += piece.length;
-      yield isBase64 ? toBase64(piece) : JSON.stringify(utf8.decode(piece, { stream: length > 0 })).slice(1, -1);
+      yield isBase64 ? piece.toBase64() : JSON.stringify(utf8.decode(piece, { stream: length > 0 })).slice(1, -1);
     } while (length > 0);
     this.#decoder.at += 2;
   }

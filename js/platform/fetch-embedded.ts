@@ -1,4 +1,5 @@
 // Service workers have no import(). They download the chunk that embeds the engine as text, and unpack the engine from it.
+import { fromBase64 } from "../resp/base64.js";
 
 type Embedded = typeof import("../wasm/packed.js");
 
@@ -21,7 +22,7 @@ export async function fetchEmbedded(source: string, base: string, depth = 2): Pr
 }
 
 async function unpack(packed: string): Promise<Embedded> {
-  const gzip = Uint8Array.from(atob(packed.replaceAll("\\", "")), (letter) => letter.charCodeAt(0));
+  const gzip = fromBase64(packed.replaceAll("\\", ""));
   const stream = new Response(gzip).body!.pipeThrough(new DecompressionStream("gzip"));
   const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
   return { engineBytes: () => bytes };

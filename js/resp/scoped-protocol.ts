@@ -18,6 +18,7 @@
 //
 // A token is `cachelet1.SLOT.CLAIMS.SIGNATURE`. The client offers its hash slot as a second subprotocol, by which a cluster
 // routes the connection.
+import { fromBase64Url } from "./base64.js";
 
 export const SCOPED_PROTOCOL = "cachelet.scoped.1";
 export const SLOT_PROTOCOL = "cachelet.slot.";
@@ -35,6 +36,5 @@ export type TokenProblem = "expired" | "revoked" | "invalid";
 export const isScopedToken = (token: unknown): token is string =>
   typeof token === "string" && token.startsWith(TOKEN_PREFIX);
 
-/** The JSON of a token's claims, with one character for each byte. Nothing is verified, and a malformed token throws. */
-export const rawClaimsOf = (token: string): string =>
-  atob(token.split(".")[2]!.replaceAll("-", "+").replaceAll("_", "/"));
+/** The JSON of a token's claims, in UTF-8. Nothing is verified, and a malformed token throws. */
+export const rawClaimsOf = (token: string): Uint8Array => fromBase64Url(token.split(".")[2]!);

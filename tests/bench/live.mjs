@@ -34,7 +34,7 @@ async function downloadSize(contents, splitting) {
     minify: true,
     splitting,
     format: "esm",
-    target: "es2022",
+    target: "es2025",
     external: ["react"],
     metafile: true,
     write: false,

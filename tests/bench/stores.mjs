@@ -23,7 +23,7 @@ const source = (names, body) => `${names.map(([name, module]) => `import { ${nam
 async function bundle(folder, names, body, options) {
   const entry = join(folder, `entry-${names[0][1]}.mjs`);
   writeFileSync(entry, source(names, body));
-  const { outputFiles } = await build({ entryPoints: [entry], bundle: true, write: false, format: "esm", target: "es2022", external: ["node:*", "cloudflare:*"], logLevel: "error", ...options });
+  const { outputFiles } = await build({ entryPoints: [entry], bundle: true, write: false, format: "esm", target: "es2025", external: ["node:*", "cloudflare:*"], logLevel: "error", ...options });
   return outputFiles[0].text;
 }
 

@@ -18,7 +18,7 @@ const { outputFiles } = await build({
   bundle: true,
   write: false,
   format: "iife",
-  target: "es2022",
+  target: "es2025",
   conditions: ["browser"],
   // Otherwise `sideEffects` in package.json makes esbuild drop the imports that declare the features.
   ignoreAnnotations: true,

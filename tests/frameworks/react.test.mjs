@@ -90,7 +90,7 @@ before(async () => {
     bundle: true,
     write: false,
     format: "iife",
-    target: "es2022",
+    target: "es2025",
     conditions: ["browser"],
     define,
     logLevel: "error",

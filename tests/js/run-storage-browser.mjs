@@ -163,7 +163,7 @@ window.checkRecords = async (name, acknowledged) => {
 };
 `,
 );
-const bundle = async (entry) => (await build({ entryPoints: [join(folder, entry)], bundle: true, write: false, format: "iife", target: "es2022", conditions: ["browser"], logLevel: "error" })).outputFiles[0].contents;
+const bundle = async (entry) => (await build({ entryPoints: [join(folder, entry)], bundle: true, write: false, format: "iife", target: "es2025", conditions: ["browser"], logLevel: "error" })).outputFiles[0].contents;
 const scripts = { "/page.js": await bundle("page.mjs"), "/worker.js": await bundle("worker.mjs"), "/shared.js": await bundle("shared.mjs") };
 scripts["/strict.js"] = await bundle("js/storage/strict-mode.mjs");
 scripts["/7b237e98.js"] = brotliDecompressSync(readFileSync(new URL("../released/builds/7b237e98.tabs.js.br", import.meta.url)));

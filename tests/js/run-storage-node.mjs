@@ -20,7 +20,7 @@ writeFileSync(join(folder, "memory.mjs"), 'export * from "cachelet/storage/memor
 const { memory } = await load("memory.mjs");
 
 const withModel = { name: "model of node:fs", setup: ({ onResolve }) => onResolve({ filter: /^node:fs$/ }, () => ({ path: join(folder, "js/storage/fs-model.mjs") })) };
-await build({ entryPoints: [join(folder, "js/storage/models.mjs")], bundle: true, outfile: join(folder, "models-bundled.mjs"), format: "esm", target: "es2022", platform: "node", conditions: ["node"], external: ["node:os", "node:path", "node:process", "node:timers", "node:url"], plugins: [withModel], logLevel: "error" });
+await build({ entryPoints: [join(folder, "js/storage/models.mjs")], bundle: true, outfile: join(folder, "models-bundled.mjs"), format: "esm", target: "es2025", platform: "node", conditions: ["node"], external: ["node:os", "node:path", "node:process", "node:timers", "node:url"], plugins: [withModel], logLevel: "error" });
 const models = await load("models-bundled.mjs");
 
 try {

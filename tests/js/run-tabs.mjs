@@ -35,7 +35,7 @@ const folder = prepared(`tabs-${name}`, ["none"]);
 const root = mkdtempSync(join(folder, "data-"));
 writeFileSync(join(folder, "page.mjs"), readFileSync(new URL("tabs/page.mjs", import.meta.url)));
 writeFileSync(join(folder, "worker.mjs"), readFileSync(new URL("tabs/worker.mjs", import.meta.url)));
-const bundle = async (entry) => (await build({ entryPoints: [join(folder, entry)], bundle: true, write: false, format: "iife", banner: { js: `globalThis.hold = ${holdSource};` }, target: "es2022", conditions: ["browser"], logLevel: "error" })).outputFiles[0].contents;
+const bundle = async (entry) => (await build({ entryPoints: [join(folder, entry)], bundle: true, write: false, format: "iife", banner: { js: `globalThis.hold = ${holdSource};` }, target: "es2025", conditions: ["browser"], logLevel: "error" })).outputFiles[0].contents;
 const wasm = readFileSync(join(folder, "../node_modules/cachelet/dist/wasm/cachelet.wasm"));
 writeFileSync(join(folder, "app.mjs"), readFileSync(new URL("tabs/app.mjs", import.meta.url)));
 const app = await build({ entryPoints: [join(folder, "app.mjs")], bundle: true, write: false, format: "esm", banner: { js: `globalThis.hold = ${holdSource};` }, define: { "globalThis.CACHELET_INLINE": "false" }, conditions: ["browser"], logLevel: "error" });

@@ -34,7 +34,7 @@ function runProcess(file, program, args) {
 /** Runs an example in the directory `work`, and compares its results. The package is installed in the parent directory. */
 export async function runExample({ language, runtime, code }, work) {
   const file = join(work, "example.mjs");
-  writeFileSync(file, transformSync(instrument(code), { loader: language, jsx: "automatic", target: "es2022" }).code);
+  writeFileSync(file, transformSync(instrument(code), { loader: language, jsx: "automatic", target: "es2025" }).code);
   assertResults(code, await runners[runtime]({ file, code, folder: dirname(work) }));
 }
 
@@ -88,7 +88,7 @@ export const runners = {
       bundle: true,
       outfile: file,
       format: "esm",
-      target: "es2022",
+      target: "es2025",
       conditions: ["browser"],
       plugins: [apart],
       logLevel: "error",

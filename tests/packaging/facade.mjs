@@ -23,7 +23,7 @@ writeFileSync(entry, 'import { open } from "cachelet";\nconst db = await open();
 let failed = 0;
 const conditions = ["workerd", "deno", "browser", "node"];
 for (const condition of conditions) {
-  const contents = atStart(await build({ entryPoints: [entry], bundle: true, minify: true, write: false, metafile: true, splitting: true, outdir: "weighed", format: "esm", target: "es2022", platform: condition === "node" ? "node" : "neutral", conditions: condition === "node" ? ["node", "node-addons"] : [condition], external: ["*.wasm", "*/packed.js", "node:*"], logLevel: "error" }));
+  const contents = atStart(await build({ entryPoints: [entry], bundle: true, minify: true, write: false, metafile: true, splitting: true, outdir: "weighed", format: "esm", target: "es2025", platform: condition === "node" ? "node" : "neutral", conditions: condition === "node" ? ["node", "node-addons"] : [condition], external: ["*.wasm", "*/packed.js", "node:*"], logLevel: "error" }));
   const gzip = gzipSync(contents, { level: 9 }).length;
   const fits = gzip <= BUDGET;
   if (!fits) failed++;

@@ -24,7 +24,7 @@ let failed = 0;
 for (const name of names) {
   const entry = join(folder, `store-${name}.mjs`);
   writeFileSync(entry, `export * from "cachelet/storage/${name}";\n`);
-  const { metafile, outputFiles } = await build({ entryPoints: [entry], bundle: true, minify: true, write: false, metafile: true, absWorkingDir: inside, format: "esm", target: "es2022", external: ["node:*"], logLevel: "error" });
+  const { metafile, outputFiles } = await build({ entryPoints: [entry], bundle: true, minify: true, write: false, metafile: true, absWorkingDir: inside, format: "esm", target: "es2025", external: ["node:*"], logLevel: "error" });
   const inputs = Object.keys(metafile.inputs).filter((path) => path.endsWith(".js")).map((path) => path.slice(0, -3)).sort();
   const platform = Object.values(metafile.outputs)[0].imports.map(({ path }) => path).sort();
   const wanted = [`storage/${name}`, ...SHARED, ...(OWN[name] ?? [])].sort();

@@ -60,7 +60,7 @@ async function serve() {
         bundle: true,
         write: false,
         format: "iife",
-        target: "es2022",
+        target: "es2025",
         conditions: ["browser"],
         logLevel: "error",
         define: { "import.meta.url": "location.href" },

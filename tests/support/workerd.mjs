@@ -29,7 +29,7 @@ export async function bundleWorker(
     bundle: true,
     write: false,
     format: "esm",
-    target: "es2022",
+    target: "es2025",
     conditions: ["workerd"],
     external: ["*.wasm", "cloudflare:*", "node:*", "workerd:*"],
     alias,

@@ -1,4 +1,5 @@
 // Share links. The journal is compressed into the URL's fragment, which is never sent to a server.
+import { fromBase64Url, toBase64Url } from "../../dist/resp/base64.js";
 import { mayContainSecret } from "../console/secret.js";
 import { sound, withoutSecrets } from "./kept.js";
 
@@ -9,11 +10,13 @@ const MAX_JOURNAL_BYTES = 1_000_000;
 const through = async (bytes, stream) => {
   const parts = [];
   let size = 0;
-  for await (const part of new Blob([bytes]).stream().pipeThrough(stream)) {
+  // Streams are not async iterable before Safari 27.
+  const write = (part) => {
     size += part.length;
     if (size > MAX_JOURNAL_BYTES) throw new RangeError("the link contains too much data");
     parts.push(part);
-  }
+  };
+  await new Blob([bytes]).stream().pipeThrough(stream).pipeTo(new WritableStream({ write }));
   return new Uint8Array(await new Blob(parts).arrayBuffer());
 };
 
@@ -29,10 +32,7 @@ export async function writeLink(lesson, entries, code) {
     ),
     new CompressionStream("deflate-raw"),
   );
-  const text = btoa(String.fromCharCode(...packed))
-    .replaceAll("+", "-")
-    .replaceAll("/", "_")
-    .replace(/=+$/, "");
+  const text = toBase64Url(packed);
   if (text.length > MAX_LINK_LENGTH) throw new RangeError("the session is too large to share as a link");
   return `${location.origin}${location.pathname}#play=${text}`;
 }
@@ -41,9 +41,7 @@ export async function writeLink(lesson, entries, code) {
 export async function readLink(hash) {
   const text = /^#play=([\w-]+)$/.exec(hash)?.[1];
   if (!text || text.length > MAX_LINK_LENGTH) return undefined;
-  const packed = Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (letter) =>
-    letter.charCodeAt(0),
-  );
+  const packed = fromBase64Url(text);
   const { lesson, entries, code } = JSON.parse(
     new TextDecoder().decode(await through(packed, new DecompressionStream("deflate-raw"))),
   );

@@ -17,8 +17,7 @@ const CLAIM_BODY = "claimed";
 /** The hash keeps key names private, and is not affected by the normalization or the length limit of URLs. */
 async function urlOf(name: string): Promise<string> {
   const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", encode(name) as BufferSource));
-  const hex = Array.from(hash, (byte) => byte.toString(16).padStart(2, "0")).join("");
-  return `https://cachelet.invalid/${FORMAT_VERSION}/${hex}`;
+  return `https://cachelet.invalid/${FORMAT_VERSION}/${hash.toHex()}`;
 }
 
 const responseOf = (body: Uint8Array | string, lifetimeMs: number) =>

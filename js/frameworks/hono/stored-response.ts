@@ -1,5 +1,4 @@
 // The form in which a response is stored, and the responses that are built from it.
-import { toBase64 } from "../../resp/bytes.js";
 import { concat } from "../../resp/codec.js";
 import { endToEnd, isNotModified, makePrivate } from "./http-caching.js";
 
@@ -37,7 +36,7 @@ export function encodeBody(
   try {
     return { body: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes), isBytes: false };
   } catch {
-    return { body: toBase64(bytes), isBytes: true };
+    return { body: bytes.toBase64(), isBytes: true };
   }
 }
 
@@ -55,11 +54,7 @@ export function responseFrom(stored: StoredResponse, request: Headers, outer: He
     return new Response(null, { status: 304, headers });
   }
   if (body === "") return new Response(null, { status, headers });
-  if (isBytes)
-    return new Response(
-      Uint8Array.from(atob(body), (char) => char.charCodeAt(0)),
-      { status, headers },
-    );
+  if (isBytes) return new Response(Uint8Array.fromBase64(body), { status, headers });
   // A string would add a Content-Type that the original response did not have.
   return new Response(headers.has("Content-Type") ? body : new TextEncoder().encode(body), { status, headers });
 }

@@ -2,7 +2,6 @@
 // HMAC-SHA-256 over everything before it. Both are in Base64URL.
 import { type Duration, milliseconds } from "../../errors/duration.js";
 import { checkOptions } from "../../errors/options.js";
-import { toBase64 } from "../../resp/bytes.js";
 import { isScopedToken, rawClaimsOf, TOKEN_PREFIX } from "../../resp/scoped-protocol.js";
 import { encode, readText } from "../../resp/text.js";
 import { isSecret } from "../guard.js";
@@ -41,8 +40,7 @@ export const MAX_LIFETIME_MS = 24 * 3_600_000;
 /** How far the application's clock may be ahead of the server's. */
 export const MAX_CLOCK_SKEW_MS = 60_000;
 
-const toBase64Url = (bytes: Uint8Array): string =>
-  toBase64(bytes).replace(/[+/=]/g, (char) => ({ "+": "-", "/": "_" })[char] ?? "");
+const toBase64Url = (bytes: Uint8Array): string => bytes.toBase64({ alphabet: "base64url", omitPadding: true });
 
 async function sign(secret: string, text: string): Promise<string> {
   const algorithm = { name: "HMAC", hash: "SHA-256" };
@@ -94,7 +92,7 @@ export async function verifyToken(secret: string, token: string): Promise<Claims
   const end = token.lastIndexOf(".");
   if (!isScopedToken(token) || !isSecret(token.slice(end + 1), await sign(secret, token.slice(0, end))))
     return undefined;
-  const json = Uint8Array.from(rawClaimsOf(token), (char) => char.charCodeAt(0));
+  const json = rawClaimsOf(token);
   const claims = JSON.parse(readText(json, 0, json.length)) as Claims;
   // A token from the future would escape revocation.
   return claims.issuedAt <= Date.now() + MAX_CLOCK_SKEW_MS ? claims : undefined;

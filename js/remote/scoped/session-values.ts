@@ -6,7 +6,7 @@
 import { traitsOf } from "../../client/backend.js";
 import type { EndpointTraits } from "../../client/core/endpoint.js";
 import type { AsyncClient } from "../../client/portable.js";
-import { toBase64 } from "../../resp/bytes.js";
+import { fromBase64, toBase64 } from "../../resp/base64.js";
 import { ErasureMark } from "./erasure-mark.js";
 import { MAX_KEYS, type OfflineValues, PendingReads, type Replies, type SavedReply, warn } from "./offline.js";
 
@@ -58,10 +58,7 @@ export class SessionValues implements OfflineValues {
     const reply = (JSON.parse(text ?? "[]") as StoredReply[]).find(([storedId]) => storedId === id);
     if (!reply || owner !== this.#owner || this.#mark.isSet) return undefined;
     const [, base64, expiresAt] = reply;
-    return {
-      bytes: Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)),
-      expiresAt: expiresAt ?? undefined,
-    };
+    return { bytes: fromBase64(base64), expiresAt: expiresAt ?? undefined };
   }
 
   abandonReads(): void {

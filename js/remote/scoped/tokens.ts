@@ -15,7 +15,8 @@ export class SignedOutError extends Error {
 /** Identifies the user of a token, or its scope if it names none. Undefined if the token is malformed. */
 export function ownerOf(token: string): string | undefined {
   try {
-    const { user, read } = JSON.parse(rawClaimsOf(token));
+    // One character for each byte, because offline data is stored under this form of the name.
+    const { user, read } = JSON.parse(String.fromCharCode(...rawClaimsOf(token)));
     return user ?? JSON.stringify(read);
   } catch {
     return undefined;

@@ -9,7 +9,7 @@
 //
 //   cachelet:NAME:open  a random ID, until the owner has closed the store or its page has been left
 //   cachelet:NAME:exit  1:<32-bit FNV-1a of the JSON, in decimal>:<JSON of `Contents`>
-import { toBase64 } from "../../resp/bytes.js";
+import { fromBase64, toBase64 } from "../../resp/base64.js";
 import type { Operation } from "../adapter.js";
 import type { PendingWrites, Version } from "./indexeddb-fence.js";
 import { sizeOf } from "./last-writes.js";
@@ -119,9 +119,7 @@ export class ExitRecord {
     if (found.write < record.confirmed || found.write >= record.begun) return undefined;
     if (this.#countOthers(record.changes) !== record.others) return undefined;
     return record.changes.map(([name, bytes]) =>
-      bytes === null
-        ? { kind: "delete", name }
-        : { kind: "put", name, bytes: Uint8Array.from(atob(bytes), (character) => character.charCodeAt(0)) },
+      bytes === null ? { kind: "delete", name } : { kind: "put", name, bytes: fromBase64(bytes) },
     );
   }
 

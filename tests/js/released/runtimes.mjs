@@ -22,7 +22,7 @@ export const cli = [
 ];
 
 export async function bundle(entry, options) {
-  const defaults = { bundle: true, write: false, format: "esm", target: "es2022", logLevel: "error" };
+  const defaults = { bundle: true, write: false, format: "esm", target: "es2025", logLevel: "error" };
   return (await build({ entryPoints: [entry], ...defaults, ...options })).outputFiles[0].text;
 }
 
