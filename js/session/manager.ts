@@ -211,12 +211,10 @@ export class SessionManager<Data> implements Sessions<Data> {
   /** Rejects a sign-in that a wipe has interrupted, unless the cause was expiry or a sign-in of the same user. */
   async #checkSuccessor(user: string): Promise<void> {
     let mayRetry = false;
-    let stop!: () => void;
-    const known = new Promise<void>((resolve) => {
-      stop = this.subscribe(({ session, endReason }) => {
-        mayRetry = session ? session.user === user : endReason === "idle" || endReason === "absolute";
-        if (session || endReason !== undefined) resolve();
-      });
+    const { promise: known, resolve } = Promise.withResolvers<void>();
+    const stop = this.subscribe(({ session, endReason }) => {
+      mayRetry = session ? session.user === user : endReason === "idle" || endReason === "absolute";
+      if (session || endReason !== undefined) resolve();
     });
     this.#readSoon();
     await atMost(WIPE_OUTCOME_MS, known);

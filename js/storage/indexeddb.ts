@@ -441,9 +441,8 @@ class IndexedStore implements Store {
           .catch((error: unknown) => asked.forEach(({ reject }) => reject(failure(this.description, error))));
       });
     }
-    let settle!: Pick<Asked, "resolve" | "reject">;
-    const result = new Promise<T>((resolve, reject) => (settle = { resolve, reject }));
-    this.#asked.push({ ask, result, ...settle });
+    const { promise: result, resolve, reject } = Promise.withResolvers<T>();
+    this.#asked.push({ ask, result, resolve, reject });
     return result;
   }
 

@@ -76,7 +76,8 @@ export class EarlyReads {
   async #pause(): Promise<void> {
     if (!this.#isLoading) {
       const instance = this.#instance!;
-      const hasCommand = new Promise<void>((resolve) => (this.#onCommand = instance.heard = resolve));
+      const { promise: hasCommand, resolve } = Promise.withResolvers<void>();
+      this.#onCommand = instance.heard = resolve;
       this.#isLoading = true;
       this.#onReadable(instance);
       await Promise.race([hasCommand, unthrottledSleep(FIRST_COMMAND_MS)]);

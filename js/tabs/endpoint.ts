@@ -90,7 +90,6 @@ export class TabEndpoint implements Endpoint, User {
  * are stored. It answers those, and only then reports the loss.
  */
 class TabConnection implements Connection {
-  readonly ready: Promise<void> | undefined;
   readonly #endpoint: TabEndpoint;
   readonly #events: ConnectionEvents;
   readonly #role: Role;
@@ -98,7 +97,7 @@ class TabConnection implements Connection {
   readonly #numbers = new WeakMap<Exchange, number>();
   #place: Place | undefined;
   #inner: PlaceConnection | undefined;
-  #onReady: (() => void) | undefined;
+  readonly #ready: PromiseWithResolvers<void> | undefined;
   #undecided: { loss: Loss | undefined; isDeciding?: boolean } | undefined;
 
   constructor(endpoint: TabEndpoint, events: ConnectionEvents, role: Role) {
@@ -107,8 +106,12 @@ class TabConnection implements Connection {
     this.#role = role;
     const { place } = endpoint;
     if (place) this.#connect(place);
-    else this.ready = new Promise((resolve) => (this.#onReady = resolve));
+    else this.#ready = Promise.withResolvers();
     endpoint.connections.add(this);
+  }
+
+  get ready(): Promise<void> | undefined {
+    return this.#ready?.promise;
   }
 
   get undecidedPlace(): string | undefined {
@@ -124,7 +127,7 @@ class TabConnection implements Connection {
     if (this.#undecided) return this.#decide(place);
     try {
       if (!this.#inner) this.#connect(place);
-      this.#onReady?.();
+      this.#ready?.resolve();
     } catch (error) {
       this.fail(error);
     }

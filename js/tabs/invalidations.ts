@@ -104,8 +104,8 @@ export class Invalidations implements User, InvalidationLog {
   async #runRecords(): Promise<void> {
     const { place } = this.#member;
     if (!place || this.running || this.#records.all().length === 0) return;
-    let finish!: () => void;
-    const running = (this.#running = { place, done: new Promise<void>((resolve) => (finish = resolve)) });
+    const { promise: done, resolve: finish } = Promise.withResolvers<void>();
+    const running = (this.#running = { place, done });
     try {
       await this.#waitForLeader(place);
       // More may be recorded meanwhile.

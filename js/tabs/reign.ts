@@ -51,8 +51,9 @@ export class Reign implements StoreAccess {
   isSlim = false;
   host: Host | undefined;
   place: LocalPlace | undefined;
-  release!: () => void;
-  readonly released = new Promise<void>((resolve) => (this.release = resolve));
+  readonly #released = Promise.withResolvers<void>();
+  readonly release = this.#released.resolve;
+  readonly released = this.#released.promise;
   /** Resolves when the latest clearing has finished. */
   cleared: Promise<void> | undefined;
   readonly #owner: ReignOwner;
@@ -100,8 +101,8 @@ export class Reign implements StoreAccess {
   beginEarly(instance: Instance, early: EarlyReads, hadPredecessor: boolean): void {
     if (this.isOver) return instance.close();
     this.tenure.refresh();
-    let end!: () => void;
-    const loading = (this.#loading = { early, ended: new Promise<void>((resolve) => (end = resolve)), end });
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+    const loading = (this.#loading = { early, ended, end });
     instance.closing.add(() => {
       if (this.#loading !== loading) return;
       // No write has run, so every command may be sent again.

@@ -23,14 +23,14 @@ export class Startup implements User, StartupAccess {
   readonly opened: Promise<unknown>;
   /** True until this tab has both a leader and the client's code. */
   isStarting = true;
-  #onStarted!: () => void;
-  readonly started = new Promise<void>((resolve) => (this.#onStarted = resolve));
+  readonly #started = Promise.withResolvers<void>();
+  readonly started = this.#started.promise;
   #hasCode = false;
   readonly #member: Member;
   readonly #clearing: Clearing;
   readonly #storage: Storage;
   readonly #listeners = new Set<() => void>();
-  #onPreview!: () => void;
+  readonly #previewed = Promise.withResolvers<void>();
   #preview: Preview | undefined;
   #seed: { generation: string | undefined; values: StringValues } | undefined;
   replacing: Replacing | undefined;
@@ -41,7 +41,7 @@ export class Startup implements User, StartupAccess {
     this.#clearing = clearing;
     this.#storage = storage;
     member.users.add(this);
-    this.opened = Promise.race([member.reached(), new Promise<void>((resolve) => (this.#onPreview = resolve))]);
+    this.opened = Promise.race([member.reached(), this.#previewed.promise]);
   }
 
   get isCold(): boolean {
@@ -74,7 +74,7 @@ export class Startup implements User, StartupAccess {
 
   #start(): void {
     this.isStarting = false;
-    this.#onStarted();
+    this.#started.resolve();
   }
 
   replace(seed: StringValues): Replacing {
@@ -121,7 +121,7 @@ export class Startup implements User, StartupAccess {
     // A leader may have been lost before it stored the seed. Its summary would deny a session that this tab will restore.
     const lacksSeed = this.#seed && this.#seed.generation === generation?.id && !summary?.isSeed;
     this.#preview = lacksSeed ? { ...preview, summary: undefined } : preview;
-    this.#onPreview();
+    this.#previewed.resolve();
     if (this.values) this.#tellListeners();
   }
 

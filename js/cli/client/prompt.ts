@@ -56,7 +56,8 @@ export async function prompt(options: ClientOptions): Promise<number> {
         wire = await open({ ...options, db: state.db });
         state.transaction = false;
       }
-      const interrupted = new Promise<void>((done) => (interrupt = done));
+      const { promise: interrupted, resolve } = Promise.withResolvers<void>();
+      interrupt = resolve;
       const good = await perform(wire, command, show, options.raw, interrupted);
       follow(state, name, command, good);
       // A connection that listened takes no other commands: the next has one of its own.

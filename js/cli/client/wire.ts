@@ -71,9 +71,9 @@ export const overSocket =
 
 export class Wire {
   readonly session: Session;
+  readonly #ended = Promise.withResolvers<void>();
   /** Resolves when the connection has ended. */
-  readonly ended: Promise<void>;
-  #resolveEnded!: () => void;
+  readonly ended = this.#ended.promise;
   /** Why it has. */
   #error: Error | undefined;
   #connection: RespConnection | undefined;
@@ -85,7 +85,6 @@ export class Wire {
   #listener!: (reply: Node) => void;
 
   private constructor(transport: Transport) {
-    this.ended = new Promise((resolve) => (this.#resolveEnded = resolve));
     const open = (events: ConnectionEvents) => this.#open(transport, events);
     this.session = new Session({ name: "the server", maxRetries: 0, open }, "exclusive");
   }
@@ -103,7 +102,7 @@ export class Wire {
     const lost = (loss: Loss) => {
       if (this.#connection !== connection) return;
       this.#error ??= loss.cause as Error;
-      this.#resolveEnded();
+      this.#ended.resolve();
       events.lost(loss);
     };
     let stream: Stream | undefined;

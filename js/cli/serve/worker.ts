@@ -17,8 +17,8 @@ const { module, options, takeOver, index, siblings } = workerData as Start;
 /** Until the server has started, a signal just exits the thread. */
 let signalled: Signalled = () => process.exit(0);
 const signals = (listener: Signalled) => void (signalled = listener);
-/** Lets the server listen, once it has loaded its data. */
-let allowListening = () => {};
+/** Resolves when the server may listen, which is after it has loaded its data. */
+const mayListen = Promise.withResolvers<void>();
 
 try {
   // Loads the platform's support for outgoing connections.
@@ -30,7 +30,7 @@ try {
   port.on("message", (order: Order) => {
     if ("call" in order) return links.accept(order.call);
     if ("gone" in order) return links.lose(order.gone);
-    if ("listen" in order) return allowListening();
+    if ("listen" in order) return mayListen.resolve();
     if ("signal" in order) return signalled(order.signal, "stopping: termination requested", false);
     const { id, args } = order;
     try {
@@ -45,11 +45,10 @@ try {
     say: (text, level) => tell({ say: text, level, role }),
     onRole: (next) => (role = next),
     onLocked: () => tell({ locked: true }),
-    onLoaded: () =>
-      new Promise((resolve) => {
-        allowListening = resolve;
-        tell({ loaded: true });
-      }),
+    onLoaded() {
+      tell({ loaded: true });
+      return mayListen.promise;
+    },
     watcher: "no",
     isWorker: true,
     takeOver,

@@ -127,8 +127,7 @@ class Messages implements Transport {
 
 /** Connects, and replicates for as long as the connection lasts. Rejects when it closes. */
 async function feed(db: Cachelet, url: URL, begun: () => void): Promise<never> {
-  let fail!: (error: Error) => void;
-  const ended = new Promise<never>((_, reject) => (fail = reject));
+  const { promise: ended, reject: fail } = Promise.withResolvers<never>();
   ended.catch(() => {});
   let connection: Connection | undefined;
   let messages: Messages | undefined;

@@ -36,13 +36,11 @@ export async function abortable<T>(
   abort: (reason: unknown) => void,
 ): Promise<T> {
   if (!signal) return work;
-  let onAbort!: () => void;
-  const aborted = new Promise<never>((_, reject) => {
-    onAbort = () => {
-      reject(signal.reason);
-      abort(signal.reason);
-    };
-  });
+  const { promise: aborted, reject } = Promise.withResolvers<never>();
+  const onAbort = () => {
+    reject(signal.reason);
+    abort(signal.reason);
+  };
   if (signal.aborted) onAbort();
   signal.addEventListener("abort", onAbort);
   try {

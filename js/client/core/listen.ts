@@ -14,9 +14,7 @@ export function listen(
   auth?: Args,
 ): SubscriptionHandle {
   let isConfirmed = false;
-  let resolve!: () => void;
-  let reject!: (error: unknown) => void;
-  const confirmed = new Promise<void>((...settle) => ([resolve, reject] = settle));
+  const { promise: confirmed, resolve, reject } = Promise.withResolvers<void>();
   const session: Session = new Session(endpoint, "subscription", new SessionState(0, auth), {
     setup: args,
     staysConnected: true,

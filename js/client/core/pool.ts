@@ -80,8 +80,8 @@ export class Pool {
     signal?.throwIfAborted();
     const controller = new AbortController();
     const abort = () => controller.abort(signal!.reason);
-    let settle!: () => void;
-    const call = { client, controller, settled: new Promise<void>((resolve) => (settle = resolve)) };
+    const { promise: settled, resolve: settle } = Promise.withResolvers<void>();
+    const call = { client, controller, settled };
     this.#calls.add(call);
     signal?.addEventListener("abort", abort);
     try {

@@ -134,7 +134,9 @@ export class ClusterExecutor extends ShardedExecutor<number> {
     };
     const replies = this.#barrier ? this.#barrier.then(send) : send();
     if (isClusterWide) {
-      const barrier = (this.#barrier = new Promise<void>((resolve) => (liftBarrier = () => resolve())));
+      const { promise: barrier, resolve } = Promise.withResolvers<void>();
+      this.#barrier = barrier;
+      liftBarrier = () => resolve();
       void replies.then(liftBarrier, liftBarrier);
       void barrier.then(() => this.#barrier === barrier && (this.#barrier = undefined));
     }

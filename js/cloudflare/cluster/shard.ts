@@ -232,12 +232,11 @@ export class Shard {
   async meet(epoch: number): Promise<boolean> {
     if (epoch <= this.table.epoch) return true;
     // The table can also arrive by another call. This caller must then continue before the ones that came after it.
-    let caughtUp!: () => void;
-    const table = await new Promise<SlotTable>((resolve, reject) => {
-      caughtUp = () => resolve(this.table);
-      this.#callersAhead.set(caughtUp, epoch);
-      this.checkTable().then(resolve, reject);
-    }).finally(() => this.#callersAhead.delete(caughtUp));
+    const { promise, resolve, reject } = Promise.withResolvers<SlotTable>();
+    const caughtUp = () => resolve(this.table);
+    this.#callersAhead.set(caughtUp, epoch);
+    this.checkTable().then(resolve, reject);
+    const table = await promise.finally(() => this.#callersAhead.delete(caughtUp));
     return epoch <= this.table.epoch || table.epoch >= this.table.epoch;
   }
 

@@ -42,7 +42,9 @@ export class ScopedConnection implements Connection {
   constructor(endpoint: ScopedEndpoint, events: ConnectionEvents) {
     this.#endpoint = endpoint;
     this.#events = events;
-    this.ready = new Promise((resolve) => (this.#becomeReady = resolve));
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.ready = promise;
+    this.#becomeReady = resolve;
     this.#resp = new RespConnection({ ...events, push: (items, size) => this.#push(items, size) }, (receive) => {
       this.#receive = receive;
       return { send: (bytes) => this.#socket!.send(bytes), close: () => this.#socket?.close() };

@@ -192,16 +192,14 @@ async function reopen(name: string): Promise<Opened> {
 /** Repeats a request that stalls. The first response to any of the requests counts, so a slow one is not wasted. */
 function open(name: string, create: boolean): Promise<Opened> {
   let isOver = false;
-  let request!: () => void;
-  const response = new Promise<Opened>((resolve, reject) => {
-    const accept = (opened: Opened) => {
-      if (isOver) opened.connection?.close();
-      isOver = true;
-      resolve(opened);
-    };
-    // A late request must not bring back a database that has been deleted since.
-    request = () => requestOpen(name, () => create && !isOver, accept, reject);
-  });
+  const { promise: response, resolve, reject } = Promise.withResolvers<Opened>();
+  const accept = (opened: Opened) => {
+    if (isOver) opened.connection?.close();
+    isOver = true;
+    resolve(opened);
+  };
+  // A late request must not bring back a database that has been deleted since.
+  const request = () => requestOpen(name, () => create && !isOver, accept, reject);
   request();
   return withStallTimeout("open the database", response, request).finally(() => (isOver = true));
 }

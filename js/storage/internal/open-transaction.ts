@@ -5,12 +5,12 @@ export class OpenTransaction {
   /** Resolves when the outermost transaction has ended. */
   readonly ended: Promise<void>;
   readonly outer: OpenTransaction | undefined;
-  #resolve: (() => void) | undefined;
+  readonly #ended = Promise.withResolvers<void>();
   #isRolledBack = false;
 
   constructor(outer: OpenTransaction | undefined) {
     this.outer = outer;
-    this.ended = outer?.ended ?? new Promise((resolve) => (this.#resolve = resolve));
+    this.ended = outer?.ended ?? this.#ended.promise;
   }
 
   /** Whether this transaction or one around it was rolled back. It is final once {@link ended} has resolved. */
@@ -20,6 +20,6 @@ export class OpenTransaction {
 
   end(isCommitted: boolean): void {
     this.#isRolledBack = !isCommitted;
-    this.#resolve?.();
+    this.#ended.resolve();
   }
 }

@@ -19,8 +19,7 @@ export async function claim(name: string, description: string, takeOver: boolean
   const locks = (globalThis.navigator as Navigator | undefined)?.locks;
   if (!locks) return undefined;
   const granted = new Promise<Held>((resolve, reject) => {
-    let steal: () => void;
-    const stolen = new Promise<void>((settle) => (steal = settle));
+    const { promise: stolen, resolve: steal } = Promise.withResolvers<void>();
     const hold = () =>
       new Promise<void>((free) => {
         const release = async () => {
