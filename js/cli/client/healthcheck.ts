@@ -1,4 +1,5 @@
 // `cachelet healthcheck`: reports through its exit code whether a server is healthy, for containers and supervisors.
+import { CONNECTION_OPTIONS, parseCommandLine } from "./command-line.js";
 import { connecting, standard, usage } from "./connection.js";
 import { ReplyError } from "../../errors/index.js";
 import { overSocket, Wire } from "./wire.js";
@@ -13,15 +14,14 @@ No password is required. In a Dockerfile: HEALTHCHECK CMD cachelet healthcheck
 export async function healthcheckCommand(args: readonly string[]): Promise<number> {
   const options = standard();
   try {
-    for (let at = 0; at < args.length; at++) {
-      const option = args[at]!;
-      if (option === "--help") {
-        process.stdout.write(HELP);
-        return 0;
-      }
-      if (!connecting(option, () => args[++at] ?? usage(`${option} requires a value`), options))
-        usage(`unknown option ${option}. See cachelet healthcheck --help`);
+    const line = parseCommandLine("healthcheck", args, CONNECTION_OPTIONS);
+    if (line === "help") {
+      process.stdout.write(HELP);
+      return 0;
     }
+    const [extra] = line.positionals;
+    if (extra) usage(`unexpected argument ${extra.position}. See cachelet healthcheck --help`);
+    for (const { rawName, value } of line.options) connecting(rawName, () => value, options);
     const wire = await Wire.connect(overSocket(options));
     const [reply] = await wire.request([["PING"]]);
     wire.close();

@@ -5,6 +5,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { textOf } from "../../client/subscription.js";
 import { ReplyError } from "../../errors/index.js";
 import type { Reply } from "../../resp/codec.js";
+import { type CommandLine, CREDENTIAL_OPTIONS, parseCommandLine } from "../client/command-line.js";
 import {
   type ClientOptions,
   connecting,
@@ -15,7 +16,6 @@ import {
   usage,
   useWebSocket,
 } from "../client/connection.js";
-import { meant } from "../nearest.js";
 import { ShortCursors } from "./cursors.js";
 import { type Proxy, Tunnel } from "./tunnel.js";
 
@@ -30,8 +30,7 @@ and prints a redis:// URL with a random password. Set CACHELET_TOKEN to the depl
   --cacert file         Trusted certificates. --cert and --key take a client certificate. --insecure skips verification
 `;
 
-/** The options that mean the same as in `cachelet cli`. */
-const SHARED_OPTIONS = ["-a", "--pass", "--user", "--cacert", "--cert", "--key", "--sni", "--insecure"];
+const OPTIONS = { port: { type: "string", short: "p" }, ...CREDENTIAL_OPTIONS } as const;
 
 const HOST = "127.0.0.1";
 
@@ -43,11 +42,12 @@ const log = (text: string): void => void process.stderr.write(`cachelet: ${text}
 /** Resolves with an exit code, or with undefined once the proxy is listening. */
 export async function proxyCommand(args: readonly string[]): Promise<number | undefined> {
   try {
-    if (args.includes("--help")) {
+    const line = parseCommandLine("proxy", args, OPTIONS);
+    if (line === "help") {
       process.stdout.write(HELP);
       return 0;
     }
-    const { options, port } = read(args);
+    const { options, port } = read(line);
     const password = randomBytes(24).toString("hex");
     const isCluster = await probe(options);
     const address = await listen(port, { options, isCluster, password, cursors: new ShortCursors(), log });
@@ -60,19 +60,18 @@ export async function proxyCommand(args: readonly string[]): Promise<number | un
   }
 }
 
-function read(args: readonly string[]): { options: ClientOptions; port: number } {
+function read(line: CommandLine<keyof typeof OPTIONS>): { options: ClientOptions; port: number } {
   const options = { ...standard(), requiresLogin: true };
   let port = 0;
-  for (let at = 0; at < args.length; at++) {
-    const option = args[at]!;
-    const value = () => args[++at] ?? usage(`${option} requires a value`);
-    if (option === "-p" || option === "--port") port = numeric(option, value(), 65535);
-    else if (SHARED_OPTIONS.includes(option)) connecting(option, value, options);
-    else if (isWebUrl(option) && !options.webSocket) useWebSocket(option, options);
-    else if (/^--?[a-z-]+$/.test(option))
-      usage(`unknown option ${option}${meant(option, ["--port", ...SHARED_OPTIONS])}\nSee cachelet proxy --help`);
+  for (const { value, position } of line.positionals) {
     // The argument may be a misplaced secret, so it is not quoted.
-    else usage(`unexpected argument ${at + 1}. Pass one wss:// or https:// URL. See cachelet proxy --help`);
+    if (!isWebUrl(value) || options.webSocket)
+      usage(`unexpected argument ${position}. Pass one wss:// or https:// URL. See cachelet proxy --help`);
+    useWebSocket(value, options);
+  }
+  for (const { name, rawName, value } of line.options) {
+    if (name === "port") port = numeric(rawName, value, 65535);
+    else connecting(rawName, () => value, options);
   }
   if (!options.webSocket) usage("a URL is required, as in: cachelet proxy wss://example.com/cache");
   return { options, port };

@@ -2,10 +2,11 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseRedisUrl } from "../../resp/url.js";
+import { CONNECTION_OPTIONS, parseCommandLine } from "../client/command-line.js";
 import { connecting, isWebUrl, numeric, standard, usage, useWebSocket } from "../client/connection.js";
 import type { ConnectionOptions } from "./connection.js";
 import type { LayoutChoice } from "./directory.js";
-import { looksLikeUrl, redact } from "./secrets.js";
+import { looksLikeUrl } from "./secrets.js";
 import { isUrl, parseSource, type SourceAddress } from "./source/address.js";
 
 export const HELP = `cachelet import FILE [options]          Import a Redis data file into an empty server or cluster
@@ -40,6 +41,26 @@ The source is only read, and the copy is not a snapshot.
 Anything that was not copied is named, and the exit status is 1, unless you chose to skip it.
 `;
 
+/** The options that name the server or the data directory. */
+const LOCATION_OPTIONS = { ...CONNECTION_OPTIONS, storage: { type: "string" } } as const;
+
+const COMMON_OPTIONS = {
+  ...LOCATION_OPTIONS,
+  layout: { type: "string" },
+  wait: { type: "string" },
+  progress: { type: "boolean" },
+} as const;
+
+const OPTIONS = {
+  import: {
+    ...COMMON_OPTIONS,
+    match: { type: "string" },
+    replace: { type: "boolean" },
+    "skip-unsupported": { type: "boolean" },
+  },
+  export: { ...COMMON_OPTIONS, aof: { type: "boolean" } },
+} as const;
+
 const DEFAULT_WAIT_MS = 60_000;
 const MAX_WAIT_SECONDS = 86_400;
 
@@ -61,47 +82,47 @@ export interface Options extends ConnectionOptions {
 }
 
 export function parseArguments(command: "import" | "export", args: readonly string[]): Options | "help" {
+  const line = parseCommandLine(command, args, OPTIONS[command]);
+  if (line === "help") return line;
   const flags = { progress: false, replace: false, skipUnsupported: false, aof: false };
   const options: Options = { ...standard(), ...flags, path: "", storage: "", waitMs: DEFAULT_WAIT_MS };
-  let locator: string | undefined;
-  for (let at = 0; at < args.length; at++) {
-    const option = args[at]!;
-    const value = () => args[++at] ?? usage(`${option} requires a value`);
-    if (/^(?:-[hpaus]|--(?:host|port|pass|user|tls|cacert|cert|key|sni|insecure|storage))$/.test(option))
-      locator = option;
-    if (option === "--help") return "help";
-    else if (option === "--replace" && command === "import") options.replace = true;
-    else if (option === "--match" && command === "import")
-      options.match = options.match === undefined ? value() : usage("--match can be given only once");
-    else if (option === "--skip-unsupported" && command === "import") options.skipUnsupported = true;
-    else if (option === "--aof" && command === "export") options.aof = true;
-    else if (option === "--progress") options.progress = true;
-    else if (option === "--storage") options.storage = value() || usage("--storage requires a directory");
-    else if (option === "--layout") options.layout = layoutNamed(value());
-    else if (option === "--wait") options.waitMs = 1000 * numeric(option, value(), MAX_WAIT_SECONDS);
-    else if (option === "-u" && isWebUrl(args[at + 1])) useWebSocket(value(), options);
-    else if (option === "-u" && isMalformedUrl(args[at + 1])) usage(`-u: invalid URL. ${URL_ADVICE}`);
-    else if (option.startsWith("-") && option.length > 1) {
-      if (!connecting(option, value, options)) usage(`unknown option ${redact(option).split("=", 1)[0]}. See --help`);
-    } else if (isUrl(option)) {
+  for (const { rawName, value } of line.options) applyOption(rawName, value, options);
+  for (const { value } of line.positionals) {
+    if (isUrl(value)) {
       if (options.source) usage("expected one source URL, got two. Name the target of an import with -u");
-      options.source = parseSource(option);
-    } else if (looksLikeUrl(option) && !existsSync(command === "import" ? option : dirname(option)))
+      options.source = parseSource(value);
+    } else if (looksLikeUrl(value) && !existsSync(command === "import" ? value : dirname(value)))
       usage(`an argument is neither a valid source URL nor an existing path. ${URL_ADVICE}`);
-    else if (options.path === "") options.path = option;
-    else usage(`expected one file, got ${options.path} and ${option}`);
+    else if (options.path === "") options.path = value;
+    else usage(`expected one file, got ${options.path} and ${value}`);
   }
   const importsLive = command === "import" && options.source !== undefined;
   if (importsLive && options.path) usage("expected a file or a source URL, got both. Name the target with -u");
   if (!importsLive && options.path === "") usage("missing FILE argument. See --help");
+  const locator = line.options.findLast(({ name }) => name in LOCATION_OPTIONS);
   if (command === "export" && options.source && locator)
-    usage(`${locator} does not apply to a source URL. To use it, name the server with -u instead`);
+    usage(`${locator.rawName} does not apply to a source URL. To use it, name the server with -u instead`);
   if (options.layout && !options.storage) usage("--layout requires --storage");
   return options;
 }
 
+function applyOption(option: string, value: string, options: Options): void {
+  if (option === "--replace") options.replace = true;
+  else if (option === "--match")
+    options.match = options.match === undefined ? value : usage("--match can be given only once");
+  else if (option === "--skip-unsupported") options.skipUnsupported = true;
+  else if (option === "--aof") options.aof = true;
+  else if (option === "--progress") options.progress = true;
+  else if (option === "--storage") options.storage = value || usage("--storage requires a directory");
+  else if (option === "--layout") options.layout = layoutNamed(value);
+  else if (option === "--wait") options.waitMs = 1000 * numeric(option, value, MAX_WAIT_SECONDS);
+  else if (option === "-u" && isWebUrl(value)) useWebSocket(value, options);
+  else if (option === "-u" && isMalformedUrl(value)) usage(`-u: invalid URL. ${URL_ADVICE}`);
+  else connecting(option, () => value, options);
+}
+
 /** A well-formed URL with another scheme gets its own message. */
-const isMalformedUrl = (text = ""): boolean =>
+const isMalformedUrl = (text: string): boolean =>
   looksLikeUrl(text) && !parseRedisUrl(text) && !/^(?!rediss?:)\w+:\/\//i.test(text);
 
 const layoutNamed = (name: string): LayoutChoice =>
