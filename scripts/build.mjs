@@ -188,7 +188,9 @@ async function buildFacade() {
     say("compiling TypeScript");
     const tsc = join(root, "node_modules/typescript/bin/tsc");
     if (!(await run(process.execPath, [tsc, "--project", root]))) throw new Advice("the TypeScript code did not compile; see the compiler's message above.");
-    await (await import("./vendor.mjs")).vendor(join(dist, "serializer/devalue.js"), "devalue");
+    const { vendor } = await import("./vendor.mjs");
+    await vendor(join(dist, "serializer/devalue.js"), "devalue");
+    await vendor(join(dist, "client/core/ws.js"), "ws");
     for (const file of typescript) {
       const base = join(dist, file.slice(0, -".ts".length));
       outputs.push(`${base}.js`, `${base}.d.ts`);

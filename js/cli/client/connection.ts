@@ -135,11 +135,11 @@ export function useWebSocket(text: string, options: ClientOptions): void {
   if (url.password) options.password = url.password;
 }
 
-/** The headers of a WebSocket's handshake, and the command that presents CACHELET_TOKEN if it is set. */
-export function tokenLogin(): { headers: Record<string, string>; commands: string[][] } {
+/** The subprotocols of a WebSocket's handshake, and the command that presents CACHELET_TOKEN if it is set. */
+export function tokenLogin(): { protocols: string[]; commands: string[][] } {
   const token = process.env["CACHELET_TOKEN"];
   return {
-    headers: { "sec-websocket-protocol": token ? TOKEN_PROTOCOL : RESP_PROTOCOL },
+    protocols: [token ? TOKEN_PROTOCOL : RESP_PROTOCOL],
     commands: token ? [["AUTH", "default", token]] : [],
   };
 }
@@ -147,8 +147,8 @@ export function tokenLogin(): { headers: Record<string, string>; commands: strin
 async function connect(place: Place): Promise<Wire> {
   const { webSocket, tls } = place;
   if (!webSocket) return Wire.connect(overSocket(place));
-  const { headers, commands } = tokenLogin();
-  const wire = await Wire.connect(overWebSocket(webSocket, headers, tls));
+  const { protocols, commands } = tokenLogin();
+  const wire = await Wire.connect(overWebSocket(webSocket, { protocols, tls }));
   const [reply] = commands.length > 0 ? await wire.request(commands) : [];
   if (!(reply instanceof ReplyError)) return wire;
   wire.close();

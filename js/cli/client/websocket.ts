@@ -1,6 +1,5 @@
 // The CLI's transport to a Durable Object, a cluster of them, or the HTTP port of a server.
-import type { ConnectionOptions } from "node:tls";
-import { connectWebSocket } from "../../client/core/websocket-node.js";
+import type { Handshake } from "../../client/core/websocket-node.js";
 import type { Transport } from "./wire.js";
 
 /** Workers limit the size of a WebSocket message. */
@@ -9,8 +8,10 @@ export const MAX_MESSAGE_BYTES = 1 << 20;
 export const TOKEN_HINT = "Set CACHELET_TOKEN to its token";
 
 export const overWebSocket =
-  (url: URL, headers: Record<string, string>, tls?: ConnectionOptions): Transport =>
+  (url: URL, handshake: Handshake): Transport =>
   async (onData, onEnd) => {
+    // Most commands use TCP, and need not load ws.
+    const { connectWebSocket } = await import("../../client/core/websocket-node.js");
     let isFull = false;
     let resume = () => {};
     const drained = () => {
@@ -21,7 +22,7 @@ export const overWebSocket =
       onEnd(new Error(why));
       drained();
     };
-    const socket = await connectWebSocket(url, headers, { message: onData, drained, closed }, tls).catch(
+    const socket = await connectWebSocket(url, handshake, { message: onData, drained, closed }).catch(
       (error: Error) => {
         throw error.message.endsWith("HTTP 401") ? new Error(`${error.message}. ${TOKEN_HINT}`) : error;
       },

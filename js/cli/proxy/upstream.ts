@@ -99,7 +99,7 @@ export class Upstream {
   /** Connects and logs in. If that fails, the client gets an error and is disconnected. */
   async open(): Promise<void> {
     const { options, isCluster } = this.#target;
-    const { headers, commands } = tokenLogin();
+    const { protocols, commands } = tokenLogin();
     const listener = {
       message: (bytes: Uint8Array) => this.#receive(bytes),
       drained: () => {
@@ -109,7 +109,7 @@ export class Upstream {
       closed: (why: string) => this.#closed(why),
     };
     try {
-      this.#socket = await connectWebSocket(options.webSocket!, headers, listener, options.tls);
+      this.#socket = await connectWebSocket(options.webSocket!, { protocols, tls: options.tls }, listener);
     } catch (error) {
       return this.#closed((error as Error).message);
     }

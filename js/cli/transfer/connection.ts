@@ -100,7 +100,7 @@ const countingWebSocket =
   async (onData, onEnd) => {
     usage.messages = 0;
     const token = process.env["CACHELET_TOKEN"];
-    const connect = overWebSocket(url, token ? { authorization: `Bearer ${token}` } : {});
+    const connect = overWebSocket(url, token ? { headers: { authorization: `Bearer ${token}` } } : {});
     const stream = await connect(onData, onEnd).catch(({ message }: Error) => {
       throw new TransferError(message);
     });

@@ -154,7 +154,8 @@ async function feed(db: Cachelet, url: URL, begun: () => void): Promise<never> {
     begun();
   };
   const token = process.env["CACHELET_TOKEN"];
-  const socket = await connectWebSocket(url, token ? { authorization: `Bearer ${token}` } : {}, {
+  const handshake = token ? { headers: { authorization: `Bearer ${token}` } } : {};
+  const socket = await connectWebSocket(url, handshake, {
     message: (bytes) => (connection ? connection.receive(bytes) : greet(bytes)),
     drained() {
       messages?.drained();

@@ -1,21 +1,15 @@
-// A WebSocket client with back-pressure and pings, which the global one lacks: RFC 6455 over Node's HTTP client,
-// without extensions.
-import { createHash, randomBytes } from "node:crypto";
-import { type IncomingMessage, request as plain } from "node:http";
-import { request as secure } from "node:https";
+// Adapts the WebSocket client of `ws` to a byte stream with backpressure and pings, which the global WebSocket lacks.
+import http from "node:http";
+import https from "node:https";
 import type { Socket } from "node:net";
 import type { ConnectionOptions } from "node:tls";
+import { MAX_TIMER_MS } from "../../timing/timers.js";
+import { WebSocket } from "./ws.js";
 
-const GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-const CONTINUATION = 0,
-  TEXT = 1,
-  BINARY = 2,
-  CLOSE = 8,
-  PING = 9,
-  PONG = 10;
+const NORMAL_CLOSURE = 1000;
 
-/** The longest frame that is buffered. Data frames are passed on in pieces, and have no limit. */
-const MAX_BUFFERED_FRAME = 1 << 20;
+/** The code that is reported when the connection ends without a close frame. */
+const ABNORMAL_CLOSURE = 1006;
 
 /** The interval between pings, which is also the timeout for a response and for connecting. */
 const PING_INTERVAL_MS = 20_000;
@@ -25,7 +19,7 @@ export class RefusedError extends Error {}
 
 /** Receives the events of a connection. */
 export interface Listener {
-  /** Takes the next bytes of the stream. Message boundaries are not preserved. */
+  /** Takes the next bytes of the stream. */
   message(bytes: Uint8Array): void;
   /** The socket can accept data again. */
   drained(): void;
@@ -34,114 +28,68 @@ export interface Listener {
 
 /** An open connection. */
 export class WebSocketClient {
+  readonly #webSocket: WebSocket;
   readonly #socket: Socket;
-  readonly #listener: Listener;
-  readonly #timer: ReturnType<typeof setInterval>;
-  #held: Buffer = Buffer.alloc(0);
-  /** The bytes of the current data frame that have yet to arrive. */
-  #payloadLeft = 0;
   #isAnswered = true;
-  #isClosing = false;
-  #why = "the connection was lost";
+  #isEnding = false;
+  #failure: string | undefined;
 
-  constructor(socket: Socket, head: Buffer, listener: Listener) {
+  constructor(webSocket: WebSocket, socket: Socket, listener: Listener) {
+    this.#webSocket = webSocket;
     this.#socket = socket;
-    this.#listener = listener;
-    socket.setNoDelay(true);
-    socket.on("data", (bytes: Buffer) => this.#take(bytes));
-    socket.on("drain", () => listener.drained());
-    socket.on("error", (error) => (this.#why = error.message));
-    socket.on("close", () => {
-      clearInterval(this.#timer);
-      listener.closed(this.#why);
+    const timer = setInterval(() => this.#ping(), PING_INTERVAL_MS);
+    webSocket.on("message", (bytes: Buffer) => {
+      if (bytes.length > 0) listener.message(bytes);
     });
-    this.#timer = setInterval(() => this.#ping(), PING_INTERVAL_MS);
-    if (head.length > 0) socket.unshift(head);
+    webSocket.on("error", (error) => this.#fail(error.message));
+    webSocket.on("close", (code, reason) => {
+      clearInterval(timer);
+      if (code === ABNORMAL_CLOSURE) listener.closed(this.#failure ?? "the connection was lost");
+      else listener.closed(`closed with ${code}${reason.length > 0 ? `: ${reason}` : ""}`);
+    });
+    socket.on("drain", () => listener.drained());
+    socket.on("error", (error) => (this.#failure ??= error.message));
+    // After the close frames, ws waits for the server to end the TCP connection, which workerd can leave open.
+    socket.on("finish", () => socket.destroy());
+    socket.on("data", () => {
+      // Part of a message counts too, because a pong can be behind a long one.
+      this.#isAnswered = true;
+      // A server that has sent its close frame may not read the data that is still queued.
+      if (webSocket.readyState === WebSocket.CLOSING && !this.#isEnding) socket.destroy();
+    });
   }
 
   #ping(): void {
     // A paused socket does not read the response.
-    if (!this.#isAnswered && !this.#socket.isPaused()) return this.#end("the connection timed out");
+    if (!this.#isAnswered && !this.#webSocket.isPaused) return this.#fail("the connection timed out");
     this.#isAnswered = false;
-    this.#write(PING, new Uint8Array());
+    this.#webSocket.ping();
   }
 
-  #end(why: string): void {
-    this.#why = why;
-    this.#socket.destroy();
-  }
-
-  #take(bytes: Buffer): void {
-    this.#isAnswered = true;
-    this.#held = this.#held.length > 0 ? Buffer.concat([this.#held, bytes]) : bytes;
-    for (;;) {
-      const held = this.#held;
-      if (this.#payloadLeft > 0 && held.length > 0) {
-        const piece = held.subarray(0, this.#payloadLeft);
-        this.#held = held.subarray(piece.length);
-        this.#payloadLeft -= piece.length;
-        this.#listener.message(piece);
-        continue;
-      }
-      const short = held.length > 1 ? held[1]! & 0x7f : 0;
-      const start = short === 127 ? 10 : short === 126 ? 4 : 2;
-      if (held.length < start) return;
-      const length = short === 127 ? Number(held.readBigUInt64BE(2)) : short === 126 ? held.readUInt16BE(2) : short;
-      const opcode = held[0]! & 0x0f;
-      const isData = opcode === BINARY || opcode === TEXT || opcode === CONTINUATION;
-      if ((length > MAX_BUFFERED_FRAME && !isData) || held[1]! & 0x80)
-        return this.#end("received an invalid WebSocket frame");
-      if (isData) {
-        [this.#held, this.#payloadLeft] = [held.subarray(start), length];
-        continue;
-      }
-      if (held.length < start + length) return;
-      this.#held = held.subarray(start + length);
-      this.#frame(opcode, held.subarray(start, start + length));
-    }
-  }
-
-  #frame(opcode: number, payload: Buffer): void {
-    if (opcode === PING) this.#write(PONG, payload);
-    else if (opcode === CLOSE) {
-      const code = payload.length > 1 ? payload.readUInt16BE(0) : 1005;
-      this.#write(CLOSE, payload.subarray(0, 2));
-      this.#end(`closed with ${code}${payload.length > 2 ? `: ${payload.subarray(2)}` : ""}`);
-    }
-  }
-
-  #write(opcode: number, payload: Uint8Array): boolean {
-    if (this.#isClosing) return true;
-    this.#isClosing = opcode === CLOSE;
-    const { length } = payload;
-    const start = length < 126 ? 2 : length < 65536 ? 4 : 10;
-    const frame = Buffer.allocUnsafe(start + 4 + length);
-    frame[0] = 0x80 | opcode;
-    frame[1] = 0x80 | (start === 2 ? length : start === 4 ? 126 : 127);
-    if (start === 4) frame.writeUInt16BE(length, 2);
-    if (start === 10) frame.writeBigUInt64BE(BigInt(length), 2);
-    const mask = randomBytes(4);
-    frame.set(mask, start);
-    for (let at = 0; at < length; at++) frame[start + 4 + at] = payload[at]! ^ mask[at & 3]!;
-    return this.#socket.write(frame);
+  #fail(why: string): void {
+    this.#failure ??= why;
+    this.#webSocket.terminate();
   }
 
   /** Sends a message. Returns false if the caller should wait for `drained` before it sends more. */
   send(data: Uint8Array | string): boolean {
-    return typeof data === "string" ? this.#write(TEXT, Buffer.from(data)) : this.#write(BINARY, data);
+    if (this.#isEnding) return true;
+    this.#webSocket.send(data);
+    return !this.#socket.writableNeedDrain;
   }
 
   /** Stops or resumes reading, so that the server sees backpressure. */
   setPaused(isPaused: boolean): void {
-    if (isPaused === this.#socket.isPaused()) return;
+    if (isPaused === this.#webSocket.isPaused) return;
     this.#isAnswered = true;
-    if (isPaused) this.#socket.pause();
-    else this.#socket.resume();
+    if (isPaused) this.#webSocket.pause();
+    else this.#webSocket.resume();
   }
 
   /** Starts the closing handshake. Messages still arrive until the server completes it. */
   end(): void {
-    this.#write(CLOSE, new Uint8Array([1000 >> 8, 1000 & 0xff]));
+    this.#isEnding = true;
+    this.#webSocket.close(NORMAL_CLOSURE);
   }
 
   close(): void {
@@ -153,52 +101,51 @@ export class WebSocketClient {
 /** Cachelet never answers an upgrade with a page, a redirect or "not found", but the application around it does. */
 const isFromAnotherRoute = (status: number): boolean => status < 400 || status === 404;
 
+function rejectedUpgrade(host: string, status: number): Error {
+  const hint = isFromAnotherRoute(status) ? ". Check that the URL has the route's path, such as /cache" : "";
+  const text = `${host} rejected the WebSocket upgrade with HTTP ${status}${hint}`;
+  return status >= 400 && status < 500 && status !== 429 ? new RefusedError(text) : new Error(text);
+}
+
+export interface Handshake {
+  protocols?: string[];
+  headers?: Record<string, string>;
+  tls?: ConnectionOptions;
+  /** Cancels the attempt to connect. */
+  signal?: AbortSignal;
+}
+
 /** Connects to a `ws://` or `wss://` address. Rejects with a {@link RefusedError} if retrying will not help. */
-export function connectWebSocket(
-  url: URL,
-  headers: Record<string, string>,
-  listener: Listener,
-  options: ConnectionOptions & { signal?: AbortSignal } = {},
-): Promise<WebSocketClient> {
-  const key = randomBytes(16).toString("base64");
+export function connectWebSocket(url: URL, handshake: Handshake, listener: Listener): Promise<WebSocketClient> {
+  const { protocols, headers, tls, signal } = handshake;
   const address = new URL(url);
-  address.protocol = url.protocol === "wss:" ? "https:" : "http:";
-  address.username = address.password = "";
-  return new Promise((done, fail) => {
-    const request = (url.protocol === "wss:" ? secure : plain)(address, {
-      ...options,
-      headers: {
-        ...headers,
-        connection: "Upgrade",
-        upgrade: "websocket",
-        "sec-websocket-key": key,
-        "sec-websocket-version": "13",
-      },
-      timeout: PING_INTERVAL_MS,
+  address.username = address.password = address.hash = "";
+  const options = {
+    ...(tls as https.AgentOptions),
+    headers,
+    signal,
+    // The global agents apply the proxy settings of the process.
+    agent: url.protocol === "wss:" ? https.globalAgent : http.globalAgent,
+    handshakeTimeout: PING_INTERVAL_MS,
+    // After end(), a slow reader may take any time for the remaining messages. The pings detect a silent server.
+    closeTimeout: MAX_TIMER_MS,
+    perMessageDeflate: false,
+    // A reply has no size limit, and text is passed on as bytes.
+    maxPayload: 0,
+    skipUTF8Validation: true,
+  };
+  return new Promise((resolve, reject) => {
+    const webSocket = new WebSocket(address, protocols, options);
+    let socket: Socket | undefined;
+    webSocket.on("upgrade", (response) => (socket = response.socket));
+    webSocket.on("open", () => resolve(new WebSocketClient(webSocket, socket!, listener)));
+    webSocket.on("unexpected-response", (_, response) => {
+      reject(rejectedUpgrade(url.host, response.statusCode!));
+      webSocket.terminate();
     });
-    request.on("timeout", () => request.destroy(new Error(`connection to ${url.host} timed out`)));
-    request.on("error", fail);
-    request.on("response", (response: IncomingMessage) => {
-      response.resume();
-      const { statusCode = 0 } = response;
-      const hint = isFromAnotherRoute(statusCode) ? ". Check that the URL has the route's path, such as /cache" : "";
-      const text = `${url.host} rejected the WebSocket upgrade with HTTP ${statusCode}${hint}`;
-      fail(statusCode >= 400 && statusCode < 500 && statusCode !== 429 ? new RefusedError(text) : new Error(text));
-    });
-    request.on("upgrade", (response: IncomingMessage, socket: Socket, head: Buffer) => {
-      if (
-        response.headers["sec-websocket-accept"] !==
-        createHash("sha1")
-          .update(key + GUID)
-          .digest("base64")
-      ) {
-        socket.destroy();
-        return fail(new RefusedError(`${url.host} sent an invalid WebSocket handshake`));
-      }
-      socket.setTimeout(0);
-      done(new WebSocketClient(socket, head, listener));
-    });
-    request.end();
+    webSocket.on("error", (error) =>
+      reject(socket ? new RefusedError(`${url.host} sent an invalid WebSocket handshake: ${error.message}`) : error),
+    );
   });
 }
 
@@ -210,8 +157,6 @@ export function openInNode(
   opened: () => void,
 ): { send(data: Uint8Array | string): void; close(): void } {
   const connecting = new AbortController();
-  const headers: Record<string, string> =
-    protocols.length > 0 ? { "sec-websocket-protocol": protocols.join(", ") } : {};
   const listener: Listener = {
     // A Buffer's slice() does not copy, unlike that of the Uint8Array that other platforms deliver.
     message: (bytes) => events.message(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)),
@@ -219,7 +164,7 @@ export function openInNode(
     closed: (why) => events.closed(new Error(why)),
   };
   let client: WebSocketClient | undefined;
-  connectWebSocket(new URL(url), headers, listener, { signal: connecting.signal }).then((connected) => {
+  connectWebSocket(new URL(url), { protocols, signal: connecting.signal }, listener).then((connected) => {
     client = connected;
     if (connecting.signal.aborted) client.close();
     else opened();
