@@ -117,7 +117,7 @@ export interface Handshake {
 
 /** Connects to a `ws://` or `wss://` address. Rejects with a {@link RefusedError} if retrying will not help. */
 export function connectWebSocket(url: URL, handshake: Handshake, listener: Listener): Promise<WebSocketClient> {
-  const { protocols, headers, tls, signal } = handshake;
+  const { protocols = [], headers, tls, signal } = handshake;
   const address = new URL(url);
   address.username = address.password = address.hash = "";
   const options = {
@@ -133,6 +133,11 @@ export function connectWebSocket(url: URL, handshake: Handshake, listener: Liste
     // A reply has no size limit, and text is passed on as bytes.
     maxPayload: 0,
     skipUTF8Validation: true,
+    finishRequest(request: http.ClientRequest) {
+      // ws puts no space after the comma, which Deno's server requires.
+      if (protocols.length > 1) request.setHeader("sec-websocket-protocol", protocols.join(", "));
+      request.end();
+    },
   };
   return new Promise((resolve, reject) => {
     const webSocket = new WebSocket(address, protocols, options);

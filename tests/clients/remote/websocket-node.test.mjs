@@ -36,14 +36,14 @@ async function connected(t) {
     drained: () => seen.drains++,
     closed: (why) => (seen.why = why),
   };
-  const client = await connectWebSocket(url, { protocols: ["resp"] }, listener);
+  const client = await connectWebSocket(url, { protocols: ["resp", "other"] }, listener);
   t.after(() => client.close());
   return { client, seen, ...peer };
 }
 
-test("the handshake has the subprotocol, and neither the URL's login nor extensions", async (t) => {
+test("the handshake has the subprotocols, and neither the URL's login nor extensions", async (t) => {
   const { headers } = (await connected(t)).request;
-  assert.equal(headers["sec-websocket-protocol"], "resp");
+  assert.equal(headers["sec-websocket-protocol"], "resp, other");
   assert.equal(headers["authorization"], undefined);
   assert.equal(headers["sec-websocket-extensions"], undefined);
 });
