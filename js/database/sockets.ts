@@ -1,6 +1,5 @@
 // Adapts Node's sockets to web streams.
 import type { Duplex } from "node:stream";
-import { useNodeReader } from "../resp/text.js";
 import type { ByteStream, DialOptions } from "./links.js";
 
 /** TCP keepalive detects a dead connection that is blocked, and so cannot be pinged. */
@@ -14,9 +13,6 @@ export async function dialNode(host: string, port: number, options: DialOptions 
     import(/* webpackIgnore: true */ "node:net"),
     import(/* webpackIgnore: true */ "node:stream"),
   ]);
-  // Node has no navigator before version 21. Other runtimes only emulate Buffer.
-  if (globalThis.navigator?.userAgent.startsWith("Node.js") ?? true)
-    useNodeReader((await import(/* webpackIgnore: true */ "node:buffer")).Buffer);
   const secure = tls ? await import(/* webpackIgnore: true */ "node:tls") : undefined;
   signal?.throwIfAborted();
   const socket = secure

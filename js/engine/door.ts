@@ -8,7 +8,7 @@ import { Copies, type Reader } from "./copies.js";
 import { ClosedError, EngineLostError, type ReplyError } from "../errors/index.js";
 import { oversizedReply } from "../errors/oversized.js";
 import {
-  CODE_ASCII, CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, REPLIES_FREE,
+  CODE_INTEGER, CODE_NULL, CODE_OK, CODE_WAITS, REPLIES_FREE,
   STORE_APPENDS, STORE_EVENTUAL, STORE_HOLDS_OUTPUT, STORE_IN_BROWSER, STORE_LOGS, STORE_SYNCHRONOUS, TICK_END, TICK_NEVER, WORD_BASE, WORD_COPIED, WORD_DATABASE, WORD_EPOCH,
   WORD_INTEGER, WORD_LENGTH, WORD_TEXT, WORD_VERSION,
 } from "../generated/numbers.js";
@@ -18,7 +18,7 @@ import { Slab } from "./slab.js";
 import { RequestSink, type StoreRequest } from "./store-request.js";
 import { type Arg, Decoder, type Reply } from "../resp/codec.js";
 import type { Store } from "../storage/adapter.js";
-import { countBytes, encode, LONG, readAscii, roomFor, type TextCodec, writeNumber, writeText, WRITTEN } from "../resp/text.js";
+import { countBytes, encode, LONG, readText, roomFor, writeNumber, writeText } from "../resp/text.js";
 import { createGlue, type Door as Engine, type InitOutput } from "../wasm/glue.js";
 
 /** What an engine is made with. */
@@ -66,8 +66,6 @@ function unusedRoom(args: readonly Arg[], first: number): number {
 
 /** One engine: its instance, its memory, its buffers. Every method throws {@link EngineLostError} once it trapped. */
 export class Door {
-  /** Set by a platform that can move strings faster than TextEncoder and TextDecoder do. */
-  static textCodec: ((exports: InitOutput, scratch: () => number) => TextCodec | undefined) | undefined;
   /** The clock that commands see. */
   readonly clock: Clock;
   /** Values that were read, for clients of text. */
@@ -103,7 +101,6 @@ export class Door {
   private spansSize = 0;
   private readonly slab = new Slab();
   private readonly decoder = new Decoder();
-  private writeText = writeText;
   /** The engine has no seed and no time yet. */
   private isToBegin = false;
 
@@ -119,11 +116,6 @@ export class Door {
     this.doorRun = this.exports.door_run;
     this.doorRead = this.exports.door_read;
     this.panicMessage = glue.panicMessage;
-    const codec = Door.textCodec?.(this.exports, () => this.request);
-    if (codec) {
-      this.writeText = codec.write;
-      this.decoder.readText = codec.read;
-    }
     let seed: ArrayLike<number> | undefined = options.seed;
     try {
       seed ??= chance();
@@ -163,7 +155,7 @@ export class Door {
 
   /** Lets go of the memory; what still calls the engine gets `instead`. */
   private stop(instead: () => never): void {
-    this.doorCall = this.doorReply = this.doorRun = this.doorRead = this.writeText = this.decoder.readText = instead;
+    this.doorCall = this.doorReply = this.doorRun = this.doorRead = instead;
     this.bytes = this.decoder.bytes = new Uint8Array();
     this.words = new Uint32Array();
     this.copies.clear();
@@ -256,7 +248,7 @@ export class Door {
   private put(span: number, at: number, arg: Arg): number {
     const { bytes, words } = this;
     let end: number;
-    if (typeof arg === "string") end = arg.length <= WRITTEN ? writeText(bytes, at, arg) : this.writeText(bytes, at, arg);
+    if (typeof arg === "string") end = writeText(bytes, at, arg);
     else if (typeof arg !== "object") end = writeNumber(bytes, at, arg);
     else {
       // Not `length`: an earlier form of this crashed Node 20, whose V8 read the length of what was no array.
@@ -377,7 +369,7 @@ export class Door {
     const start = words[shared + WORD_TEXT]!;
     const end = start + words[shared + WORD_LENGTH]!;
     if (binary) return this.bytes.slice(start, end);
-    return code === CODE_ASCII ? readAscii(this.bytes, start, end) : this.decoder.readText(this.bytes, start, end);
+    return readText(this.bytes, start, end);
   }
 
   /** The reply of `length` bytes that the engine has written. */

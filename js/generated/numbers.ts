@@ -14,11 +14,8 @@ export const CODE_NULL = -2;
 /** An integer, see `WORD_INTEGER`. */
 export const CODE_INTEGER = -3;
 
-/** An ASCII string, see `WORD_TEXT`. */
-export const CODE_ASCII = -4;
-
-/** Any other string. */
-export const CODE_TEXT = -5;
+/** A string, see `WORD_TEXT`. */
+export const CODE_TEXT = -4;
 
 // The words of memory that both sides share, by index from `door_words`.
 

@@ -1,23 +1,15 @@
 // Node: the engine is a file beside this one, compiled at the first open.
 import "./globals.js";
-import { Buffer } from "node:buffer";
 import { closeSync, openSync as openFile, readFileSync, readSync } from "node:fs";
 import process from "node:process";
 import { engineBytes } from "#embedded";
 import { setSource } from "../engine/chance.js";
-import { Door } from "../engine/door.js";
-import { nodeTextCodec } from "../engine/node-text.js";
 import { openStored, openWith } from "../client/open.js";
 import type { Cachelet, OpenOptions } from "../index.js";
 import { setDial } from "../database/links.js";
 import { endingOf, settledAtExit } from "./exit.js";
-import { useNodeReader } from "../resp/text.js";
 
 export * from "../index.js";
-
-useNodeReader(Buffer);
-// Node 26 converts UTF-8 faster than the engine does.
-if (parseInt(process.versions.node) <= 24 && !process.versions.bun) Door.textCodec = nodeTextCodec;
 
 // To load `crypto` takes two milliseconds, a quarter of what a first reply did. The kernel's randomness is a file, on most systems.
 setSource(() => {

@@ -25,8 +25,6 @@ export class Decoder {
   at = 0;
   end = 0;
   binary = false;
-  /** Reads bulk strings. */
-  readText = readText;
   /** Elements below `MAX_DEPTH` that have yet to be skipped. */
   #excess = 0;
 
@@ -49,7 +47,7 @@ export class Decoder {
         const start = this.at;
         if (start + length + 2 > this.end) throw truncated();
         this.at = start + length + 2;
-        return this.binary ? this.bytes.slice(start, start + length) : this.readText(this.bytes, start, start + length);
+        return this.binary ? this.bytes.slice(start, start + length) : readText(this.bytes, start, start + length);
       }
       case 0x3a: // :
         return this.#integer();

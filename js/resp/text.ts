@@ -1,11 +1,13 @@
 // Texts from and to bytes. The platforms' encoders cost more for a call than short texts do altogether, and most texts
 // here are short: those are read and written by hand.
-import { decodeUtf8 } from "./utf8.js";
 
 const encoder = new TextEncoder();
 
+// A byte order mark is an ordinary character here.
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
 /** Longest text that is written character by character. */
-export const WRITTEN = 48;
+const WRITTEN = 48;
 
 /** Length from which on a text's bytes are counted before it is written. */
 export const LONG = 80 << 10;
@@ -13,33 +15,12 @@ export const LONG = 80 << 10;
 /** Longest text that is read in one call of fromCharCode. */
 const READ = 24;
 
-/** Reads ASCII at `start..end`; platforms that have something quicker than TextDecoder put it here. */
-type Reader = (bytes: Uint8Array, start: number, end: number) => string;
-let readLong: Reader = decodeUtf8;
-
-/** Reads and writes the strings in one engine's memory, with the results of {@link readText} and {@link writeText}. */
-export interface TextCodec {
-  read: Reader;
-  write(bytes: Uint8Array, at: number, text: string): number;
-}
-
-/** Reads long ASCII strings with Node's `Buffer`, which takes half the time of TextDecoder. */
-export function useNodeReader(buffer: { prototype: unknown }): void {
-  const { latin1Slice } = buffer.prototype as { latin1Slice(this: Uint8Array, start: number, end: number): string };
-  readLong = (bytes, start, end) => latin1Slice.call(bytes, start, end);
-}
-
-/** The text at `start..end`, which is ASCII. */
-export function readAscii(bytes: Uint8Array, start: number, end: number): string {
-  return end - start <= READ ? readShort(bytes, start, end - start) : readLong(bytes, start, end);
-}
-
 /** The UTF-8 text at `start..end`. */
 export function readText(bytes: Uint8Array, start: number, end: number): string {
-  if (end - start > 64) return decodeUtf8(bytes, start, end);
+  if (end - start > READ) return decoder.decode(bytes.subarray(start, end));
   let all = 0;
   for (let at = start; at < end; at++) all |= bytes[at]!;
-  return all > 127 ? decodeUtf8(bytes, start, end) : readAscii(bytes, start, end);
+  return all > 127 ? decoder.decode(bytes.subarray(start, end)) : readShort(bytes, start, end - start);
 }
 
 const char = String.fromCharCode;

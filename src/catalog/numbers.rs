@@ -33,10 +33,8 @@ numbers! {
         NULL = -2,
         /// An integer, see `WORD_INTEGER`.
         INTEGER = -3,
-        /// An ASCII string, see `WORD_TEXT`.
-        ASCII = -4,
-        /// Any other string.
-        TEXT = -5,
+        /// A string, see `WORD_TEXT`.
+        TEXT = -4,
     }
     /// The words of memory that both sides share, by index from `door_words`.
     word: usize {

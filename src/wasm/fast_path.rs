@@ -12,18 +12,11 @@
 //! spans:   start and length of each argument, relative to Shared::base. This module sets the span of the name.
 //! ```
 
-#[cfg(feature = "fast-paths")]
-use super::text::is_ascii;
 use super::{Inner, allocator, enter};
 use crate::catalog::numbers::{code, word};
 use crate::engine::{Engine, SessionId};
 use crate::resp::{Args, Span};
 use std::mem::offset_of;
-
-#[cfg(not(feature = "fast-paths"))]
-fn is_ascii(bytes: &[u8]) -> bool {
-    bytes.is_ascii()
-}
 
 /// Words that both sides read and write, in the order of [`word`]. Its address stays the same.
 #[repr(C)]
@@ -134,7 +127,7 @@ impl Inner {
                 if let Some(header) = rest.iter().take(12).position(|&byte| byte == b'\n') {
                     let text = &rest[header + 1..rest.len() - 2];
                     (shared.text, shared.length) = (text.as_ptr() as u32, text.len() as u32);
-                    return if is_ascii(text) { code::ASCII } else { code::TEXT };
+                    return code::TEXT;
                 }
             }
             _ => {}
@@ -199,7 +192,7 @@ pub unsafe extern "C" fn door_run(door: *mut u8, session: SessionId, index: usiz
 pub unsafe extern "C" fn door_read(door: *mut u8, session: SessionId, index: usize, count: usize, now: f64) -> i32 {
     let inner = unsafe { enter(door, now) };
     let code = inner.run(session, index, count);
-    let source = if matches!(code, code::ASCII | code::TEXT) { inner.source(session) } else { None };
+    let source = if code == code::TEXT { inner.source(session) } else { None };
     inner.fast_path.shared.version = source.map_or(0, |db| {
         inner.fast_path.shared.db = db as u32;
         inner.fast_path.copier = session;

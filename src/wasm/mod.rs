@@ -29,8 +29,6 @@ mod shared;
 mod slots;
 mod spill;
 mod storage;
-#[cfg(feature = "fast-paths")]
-mod text;
 mod values;
 
 use crate::catalog::numbers::tick;

@@ -118,8 +118,6 @@ fn the_fast_path_takes_a_command_index_and_returns_simple_replies_as_codes() {
     assert_eq!(mail(door, 5) as i32, -7);
     assert_eq!(run("get", &["a"]), -4);
     assert_eq!(unsafe { std::slice::from_raw_parts(mail(door, 3) as *const u8, mail(door, 4) as usize) }, b"hello");
-    run("set", &["a", "\u{e9}"]);
-    assert_eq!(run("get", &["a"]), -5);
     assert_eq!(run("incrby", &["n", "9000000000"]), 13, "a number beyond 32 bits comes as it is written");
     assert_eq!(run("get", &[]), "-ERR wrong number of arguments for 'get' command\r\n".len() as i32);
     assert_eq!(run("set", &["a", "1", "NX"]), -2);

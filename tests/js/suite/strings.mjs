@@ -1,12 +1,10 @@
-// Strings and numbers cross the wasm boundary by several paths, which depend on their length and on the runtime.
+// Strings and numbers cross the wasm boundary by several paths, which depend on their length.
 // Every path must agree with TextEncoder and TextDecoder.
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Lengths around the limits of the paths: short strings, vectors, the request buffer and the pieces of a long reply. */
-const LENGTHS = [
-  1, 15, 16, 17, 24, 25, 31, 32, 33, 47, 48, 49, 50, 64, 65, 200, 1365, 1366, 2048, 4096, 4097, 6144, 20_000,
-];
+/** Lengths around the limits of the paths: short strings, the request buffer, and strings whose bytes are counted. */
+const LENGTHS = [1, 8, 9, 24, 25, 48, 49, 200, 1365, 1366, 4096, 4097, 20_000, 81_919, 81_920];
 
 /** The first and last character of each UTF-8 length, and unpaired surrogates that become U+FFFD. */
 const CHARACTERS = [
@@ -56,18 +54,16 @@ const sameBytes = (a, b) => a.length === b.length && a.every((byte, at) => byte 
 export default (test) => {
   test("a string is stored as its UTF-8 and read back, at every length", async (t) => {
     const db = await t.open();
+    const key = "key";
     const below = randomNumbers(1);
     const texts = LENGTHS.flatMap((length) => [
       ...[1, 3, 40, 1e9].map((rarity) => randomText(below, length, rarity)),
-      // Three bytes for every unit fill the string's room, up to and around a few letters.
-      `${"語".repeat(length)}`,
-      `${"語".repeat(length)}${"a".repeat(16)}`,
-      `${"語".repeat(length)}a${"語".repeat(15)}`,
+      // Three bytes for every unit fill the string's room.
+      "語".repeat(length),
+      `\ufeff${"a".repeat(length)}`,
       `${"a".repeat(length)}\ud83d`,
     ]);
     for (const [index, text] of texts.entries()) {
-      // Keys of odd and even length put the value at both alignments.
-      const key = "k".repeat(1 + below(2));
       const [bytes, expected] = [encoder.encode(text), decoder.decode(encoder.encode(text))];
       db.mset(key, text, "next", text);
       t.ok(sameBytes(db.binary().get(key), bytes), `MSET of text ${index}`);
@@ -85,33 +81,11 @@ export default (test) => {
     const db = await t.open();
     for (const hex of INVALID) {
       const invalid = hex.match(/../g).map((byte) => parseInt(byte, 16));
-      for (const before of [0, 13, 30, 31, 32, 6139, 6140, 6141, 6142]) {
+      for (const before of [0, 13, 30]) {
         for (const after of ["", "a".repeat(30), "é".repeat(15)]) {
           const bytes = Uint8Array.from([...encoder.encode("a".repeat(before)), ...invalid, ...encoder.encode(after)]);
           db.set("key", bytes);
           t.ok(db.get("key") === decoder.decode(bytes), `${hex} after ${before} bytes`);
-        }
-      }
-    }
-  });
-
-  test("mostly Latin-1 text survives with another character at any position", async (t) => {
-    const db = await t.open();
-    const below = randomNumbers(2);
-    const latin1 = (length, rarity) =>
-      String.fromCharCode(...Array.from({ length }, () => below(128) + (below(rarity) === 0 ? 128 : 0)));
-    for (const before of [...Array(140).keys(), 1023, 1024, 1025, 1088, 3071, 3072, 6142, 6143, 13_000]) {
-      for (const rarity of [1, 12, 1e9]) {
-        for (const other of ["", "é", "\u0100", "\u8000", "😀"]) {
-          const text = latin1(before, rarity) + other + latin1(below(2) * below(200), rarity);
-          const key = "k".repeat(1 + below(2));
-          const label = `"${other}" after ${before} characters`;
-          db.set(key, text);
-          t.ok(sameBytes(db.binary().get(key), encoder.encode(text)), `SET of ${label}`);
-          t.ok(
-            [db.get(key), ...db.mget(key, key)].every((value) => value === text),
-            `reads of ${label}`,
-          );
         }
       }
     }
