@@ -37,7 +37,7 @@ const unitAt = (text: string, at: number): number => charCodeAt.call(text, at);
 const HALVES = /[\uDC80-\uDCFF]/u;
 
 /** Whether a string has such a half. Searching a string beyond Latin-1 takes ten times as long as encoding it. */
-const hasHalves = (text: string & { isWellFormed?(): boolean }): boolean => !text.isWellFormed?.() && HALVES.test(text);
+const hasHalves = (text: string): boolean => !text.isWellFormed() && HALVES.test(text);
 
 /** Recent ASCII names. Replies repeat them, and a new string would have to be hashed and interned to become a property name. */
 const names: string[] = Array(256).fill("");
