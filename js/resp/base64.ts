@@ -7,8 +7,9 @@ const CHUNK_BYTES = 8192;
 /** Encodes with the standard alphabet and padding. */
 export function toBase64(bytes: Uint8Array): string {
   let binary = "";
+  // Spreading the bytes would use their iterator, which takes several times as long.
   for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
-    binary += String.fromCharCode(...bytes.subarray(at, at + CHUNK_BYTES));
+    binary += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(at, at + CHUNK_BYTES));
   return btoa(binary);
 }
 
