@@ -5,8 +5,8 @@ import { createCache } from "cache-manager";
 import { open } from "cachelet";
 import { keyvStore } from "cachelet/keyv";
 import { open as openSlim } from "cachelet/slim";
-import Keyv5 from "keyv";
-import Keyv6 from "keyv6";
+import Keyv6 from "keyv";
+import Keyv5 from "keyv5";
 
 /** Opens a database whose clock only the test moves. */
 async function setUp(t, openDatabase = open) {
@@ -173,7 +173,7 @@ test("a string that looks like an encoded object stays a string", async (t) => {
 });
 
 test("cache-manager loads a value once", async (t) => {
-  const cache = createCache({ stores: [VERSIONS["Keyv 5"]((await setUp(t)).db.asyncClient())], ttl: 3_600_000 });
+  const cache = createCache({ stores: [VERSIONS["Keyv 6"]((await setUp(t)).db.asyncClient())], ttl: 3_600_000 });
   let loads = 0;
   const read = () => cache.wrap("answer", async () => ({ loads: ++loads }));
   assert.deepEqual(

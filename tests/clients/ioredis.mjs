@@ -1,8 +1,8 @@
 // ioredis 5 and 6 against the real server process: the scenario, and what only this client does.
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { Redis as Redis5 } from "ioredis";
-import { Redis as Redis6 } from "ioredis6";
+import { Redis as Redis6 } from "ioredis";
+import { Redis as Redis5 } from "ioredis5";
 import { parts } from "../scenario/scenario.mjs";
 import { startServer } from "./_server.mjs";
 

@@ -1,4 +1,4 @@
-// Repeats the tests of the integrations with other major versions of their peer dependencies.
+// Repeats the tests of the integrations with the previous major versions of their peer dependencies.
 // needs: redis-server
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -6,10 +6,10 @@ import { test } from "node:test";
 
 /** Test files to repeat with the major versions that are installed under an alias. */
 const REPEATS = {
-  "tests/clients/drivers/isolation.test.mjs": "ioredis=ioredis6,redis=redis5",
-  "tests/frameworks/hono-cache.test.mjs": "hono=hono5",
-  "tests/frameworks/hono-personal.test.mjs": "hono=hono5",
-  "tests/frameworks/hono-session.test.mjs": "hono=hono5",
+  "tests/clients/drivers/isolation.test.mjs": "ioredis=ioredis5,redis=redis5",
+  "tests/frameworks/hono-cache.test.mjs": "hono=hono4",
+  "tests/frameworks/hono-personal.test.mjs": "hono=hono4",
+  "tests/frameworks/hono-session.test.mjs": "hono=hono4",
 };
 
 for (const [file, peers] of Object.entries(REPEATS)) {

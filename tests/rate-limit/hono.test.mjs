@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { open } from "cachelet";
 import { cache, rateLimit } from "cachelet/hono";
 import { rateLimiter } from "cachelet/rate-limit";
-import { Hono as Hono4 } from "hono";
-import { Hono as Hono5 } from "hono5";
+import { Hono as Hono5 } from "hono";
+import { Hono as Hono4 } from "hono4";
 import { send } from "../frameworks/hono-requests.mjs";
 
 const deno = process.env.CACHELET_DENO ?? "node_modules/.bin/deno";

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { open } from "cachelet";
 import { rateLimit } from "cachelet/hono";
-import { Hono as Hono4 } from "hono";
-import { Hono as Hono5 } from "hono5";
+import { Hono as Hono5 } from "hono";
+import { Hono as Hono4 } from "hono4";
 
 const LIMIT = { limit: 2, window: "1h" };
 const NAMES_PREFIX = /would share its counters.*prefix/;

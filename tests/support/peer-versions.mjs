@@ -1,6 +1,6 @@
 // Runs a test file with other versions of the peer dependencies:
 //
-//     CACHELET_PEERS=ioredis=ioredis6,redis=/tmp/old/node_modules/redis node --import ./tests/support/peer-versions.mjs FILE
+//     CACHELET_PEERS=ioredis=ioredis5,redis=/tmp/old/node_modules/redis node --import ./tests/support/peer-versions.mjs FILE
 //
 // Each replacement is a package in node_modules or an absolute path.
 import { registerHooks } from "node:module";

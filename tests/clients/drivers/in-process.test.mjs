@@ -11,8 +11,8 @@ import { test } from "node:test";
 import { Queue, QueueEvents, Worker } from "bullmq";
 import { RedisStore as SessionStore } from "connect-redis";
 import { RateLimiterRedis } from "rate-limiter-flexible";
-import { Redis as Redis5 } from "ioredis";
-import { Redis as Redis6 } from "ioredis6";
+import { Redis as Redis6 } from "ioredis";
+import { Redis as Redis5 } from "ioredis5";
 import * as redis6 from "redis";
 import * as redis5 from "redis5";
 import { open } from "../../../dist/platform/node.js";
@@ -40,7 +40,7 @@ test("clients with the same address share keys, in any notation, and other addre
   );
   for (const client of clients) {
     assert.equal(await client.get("greeting"), "hello");
-    assert.ok(client instanceof Redis && client instanceof Redis5);
+    assert.ok(client instanceof Redis && client instanceof Redis6);
   }
   const other = await nodeRedis.createClient({ url: "redis://cache.internal:6379/2" }).connect();
   assert.equal(await other.get("greeting"), "hello");
@@ -231,8 +231,8 @@ test("processes exit on their own, with either major version of each library ins
   context.after(() => rmSync(folder, { recursive: true, force: true }));
   const modules = join(root, "node_modules");
   for (const [version, packages] of Object.entries({
-    older: { ioredis: "ioredis", redis: "redis5" },
-    newer: { ioredis: "ioredis6", redis: "redis" },
+    older: { ioredis: "ioredis5", redis: "redis5" },
+    newer: { ioredis: "ioredis", redis: "redis" },
   })) {
     const here = join(folder, version, "node_modules");
     mkdirSync(join(here, "cachelet"), { recursive: true });

@@ -1,7 +1,7 @@
 // cachelet/intercept redirects every copy of ioredis and node-redis, whether it was loaded earlier or later.
 import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
-import EarlyRedis, { Cluster as EarlyCluster } from "ioredis6";
+import EarlyRedis, { Cluster as EarlyCluster } from "ioredis5";
 import * as earlyNodeRedis from "redis5";
 import { startDecoy } from "../../support/decoy.mjs";
 
@@ -17,7 +17,7 @@ serverAt(url).db.set("server", "in process");
 afterEach(() => assert.equal(decoy.connections, 0));
 
 test("ioredis clients run in process", async () => {
-  const { default: Deep } = (await import("ioredis6/built/Redis.js")).default;
+  const { default: Deep } = (await import("ioredis5/built/Redis.js")).default;
   const clients = [
     new EarlyRedis(url),
     new Redis(port, host, { tls: {}, username: "ada", password: "hers" }),

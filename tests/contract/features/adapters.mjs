@@ -1,7 +1,7 @@
 // The Keyv and unstorage adapters. Keyv 5 needs Node's Buffer, so tests/cache/keyv.test.mjs covers that version.
 import { keyvStore } from "cachelet/keyv";
 import { unstorageDriver } from "cachelet/unstorage";
-import Keyv from "keyv6";
+import Keyv from "keyv";
 import { createStorage } from "unstorage";
 import { check, feature, oneOf, range, same, scenario } from "../registry.mjs";
 

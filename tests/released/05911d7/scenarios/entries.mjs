@@ -3,7 +3,7 @@
 import { deserialize, serialize } from "node:v8";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { Hono } from "hono";
-import Keyv from "keyv";
+import Keyv from "keyv5";
 import { createStorage } from "unstorage";
 import { open } from "cachelet";
 import { createCache } from "cachelet/cache";
