@@ -4,6 +4,7 @@ const TSCONFIG = { compilerOptions: { strict: true, module: "NodeNext", target: 
 
 export const adapterProjects = {
   "keyv's own suite": {
+    // The latest release of the suite requires Keyv 5.
     packages: { keyv: "5.6.0", "@keyv/test-suite": "2.1.2", vitest: "4.1.12" },
     files: {
       "store.test.js": `import Keyv from "keyv";
@@ -21,9 +22,10 @@ test.it("has finished", () => console.log("PONG 1"));
   },
   "adapters in TypeScript": {
     packages: {
-      cacheable: "2.6.0",
-      keyv: "5.6.0",
-      keyv6: "npm:keyv@6.3.0",
+      cacheable: "4.0.0",
+      cacheable2: "npm:cacheable@2.6.0",
+      keyv: "6.3.0",
+      keyv5: "npm:keyv@5.6.0",
       typescript: "7.0.2",
       unstorage: "1.17.6",
       unstorage2: "npm:unstorage@2.0.0-beta.0",
@@ -31,11 +33,12 @@ test.it("has finished", () => console.log("PONG 1"));
     files: {
       "tsconfig.json": TSCONFIG,
       "main.ts": `import { Cacheable } from "cacheable";
+import { Cacheable as Cacheable2 } from "cacheable2";
 import { open } from "cachelet";
 import { keyvStore } from "cachelet/keyv";
 import { unstorageDriver } from "cachelet/unstorage";
-import Keyv5, { type KeyvStoreAdapter } from "keyv";
-import Keyv6 from "keyv6";
+import Keyv6 from "keyv";
+import Keyv5, { type KeyvStoreAdapter } from "keyv5";
 import type { Driver } from "unstorage";
 import { createStorage } from "unstorage2";
 
@@ -47,14 +50,17 @@ const db = await open();
 await new Keyv5<number>(keyvStore(db) satisfies KeyvStoreAdapter).set("a", 1);
 same(await new Keyv6<number>(keyvStore(db), { namespace: "keyv" }).get("a"), 1);
 
-// Each has its own first layer, so values can only pass through the database.
-const [writer, reader] = [1, 2].map(() => new Cacheable({ secondary: keyvStore(db), namespace: "app" }));
-await writer.set("a", { n: 1 }, "1h");
-await writer.setMany([{ key: "b", value: 2 }, { key: "c", value: 3 }]);
-await writer.deleteMany(["c"]);
-same([await reader.get("a"), await reader.getMany(["b", "c"]), db.ttl("keyv/app:a") > 0], [{ n: 1 }, [2, null], true]);
-await writer.clear();
-same(db.keys("*"), ["keyv/keyv:a"]);
+// cacheable 2 is built on Keyv 5.
+for (const Class of [Cacheable, Cacheable2]) {
+  // Each has its own first layer, so values can only pass through the database.
+  const [writer, reader] = [1, 2].map(() => new Class({ secondary: keyvStore(db), namespace: "app" }));
+  await writer.set("a", { n: 1 }, "1h");
+  await writer.setMany([{ key: "b", value: 2 }, { key: "c", value: 3 }]);
+  await writer.deleteMany(["c"]);
+  same([await reader.get("a"), await reader.getMany(["b", "c"]), db.ttl("keyv/app:a") > 0], [{ n: 1 }, [2, null], true]);
+  await writer.clear();
+  same(db.keys("*"), ["keyv/keyv:a"]);
+}
 
 const storage = createStorage({ driver: unstorageDriver(db) satisfies Driver });
 await storage.setItems([{ key: "docs/a", value: { n: 1 } }], { ttl: 3600 });

@@ -31,10 +31,10 @@ test("counts", () => {
     },
     run: "jest --verbose=false",
   },
-  "drivers in jest 30": testRunners.jest("30.5.2"),
-  "drivers in jest 29": testRunners.jest("29.7.0"),
-  "drivers in vitest 4": testRunners.vitest("4.1.12", "6.4.1"),
-  "drivers in vitest 3": testRunners.vitest("3.0.1", "6.4.1"),
+  "drivers in jest 30": testRunners.jest("30.5.2", "6.3.0"),
+  "drivers in jest 29": testRunners.jest("29.7.0", "5.1.6"),
+  "drivers in vitest 4": testRunners.vitest("4.1.12", "6.4.1", "6.3.0"),
+  "drivers in vitest 3": testRunners.vitest("3.0.1", "6.4.1", "5.1.6"),
   "jest with jsdom": {
     packages: { jest: "30.5.2", "jest-environment-jsdom": "30.5.2" },
     files: {
@@ -54,8 +54,8 @@ test("counts", () => {
     run: "jest --verbose=false",
   },
   ...adapterProjects,
-  "hono 5": {
-    packages: { hono: "5.0.3" },
+  "hono 4": {
+    packages: { hono: "4.13.29" },
     files: {
       "main.js": `import { Hono } from "hono";
 import { open } from "cachelet";

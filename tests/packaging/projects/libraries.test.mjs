@@ -11,14 +11,15 @@ import { until } from "../../support/wait.mjs";
 import { bundleWorker, startWorker } from "../../support/workerd.mjs";
 import { install, served, shell } from "./projects.test.mjs";
 
-const IOREDIS = { ioredis: "5.11.1" };
+/** Astro and Nitro use unstorage 1, which requires this major version. */
+const IOREDIS_5 = { ioredis: "5.11.1" };
 const UPSTASH = { "@upstash/redis": "1.41.1" };
 const NODE_REDIS_4 = { redis: "4.7.1" };
 
 const PROGRAMS = {
   "ai-sdk": { ai: "7.1.5", zod: "4.6.7", ...UPSTASH },
   "auth-js": { "@auth/core": "0.41.3", "@auth/upstash-redis-adapter": "2.11.3", ...UPSTASH },
-  bottleneck: { bottleneck: "2.19.5", ...IOREDIS },
+  bottleneck: { bottleneck: "2.19.5", ioredis: "6.2.0" },
   bull: { bull: "4.16.5" },
   drizzle: { "drizzle-orm": "0.45.4", ...UPSTASH },
   langchain: { "@langchain/core": "1.5.1", "@langchain/redis": "1.1.2", ...NODE_REDIS_4 },
@@ -97,7 +98,7 @@ test("@upstash/lock admits one holder at a time, on a Durable Object and on a cl
 test("astro: a session outlives its process, has a TTL and can be destroyed", async (t) => {
   const { folder, db } = await createProject(
     t,
-    { astro: "7.3.8", "@astrojs/node": "11.1.6", ...IOREDIS },
+    { astro: "7.3.8", "@astrojs/node": "11.1.6", ...IOREDIS_5 },
     {
       "astro.config.mjs": `import node from "@astrojs/node";
 import { sessionDrivers } from "astro/config";
@@ -128,7 +129,7 @@ export default { output: "server", adapter: node({ mode: "standalone" }), sessio
 test("nitro: a cached response outlives its process, until the storage is cleared", async (t) => {
   const { folder, db } = await createProject(
     t,
-    { nitropack: "2.14.0", ...IOREDIS },
+    { nitropack: "2.14.0", ...IOREDIS_5 },
     {
       "nitro.config.mjs": `import { url } from "./server.mjs";
 export default { compatibilityDate: "2026-12-01", storage: { cache: { driver: "redis", url, base: "cache" } } };`,

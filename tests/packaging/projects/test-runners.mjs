@@ -1,5 +1,5 @@
 // Projects that follow docs/testing.md under Jest and Vitest. Every client gets the address of a decoy, which must receive no
-// connection. BullMQ 5 and @keyv/redis install their own copies of ioredis and node-redis.
+// connection. BullMQ 5 and @keyv/redis 5 install their own copies of ioredis and node-redis.
 import assert from "node:assert/strict";
 import { startDecoy } from "../../support/decoy.mjs";
 
@@ -8,7 +8,6 @@ const packages = {
   redis: "6.4.0",
   bullmq: "6.7.12",
   bullmq5: "npm:bullmq@5.58.0",
-  "@keyv/redis": "5.1.6",
 };
 
 const address = `const url = process.env.DECOY_URL;
@@ -134,8 +133,13 @@ const check =
 const JEST = "npx --no-install jest --runInBand --projects";
 const VITEST = "npx --no-install vitest run --maxWorkers 1 --root";
 
-export const jest = (version) => ({
-  packages: { ...packages, jest: version, "@babel/plugin-transform-modules-commonjs": "7.27.1" },
+export const jest = (version, keyvRedis) => ({
+  packages: {
+    ...packages,
+    "@keyv/redis": keyvRedis,
+    jest: version,
+    "@babel/plugin-transform-modules-commonjs": "7.27.1",
+  },
   files: {
     ...directory("mapper", jestConfig({ moduleNameMapper, transform: babel }), tests),
     ...directory("esm", jestConfig({ moduleNameMapper, transform: {} }, "module"), tests),
@@ -155,8 +159,8 @@ export const jest = (version) => ({
   ]),
 });
 
-export const vitest = (version, vite) => ({
-  packages: { ...packages, vitest: version, vite },
+export const vitest = (version, vite, keyvRedis) => ({
+  packages: { ...packages, "@keyv/redis": keyvRedis, vitest: version, vite },
   files: {
     ...directory("intercept", vitestConfig({ setupFiles }), { ...tests, keyv }),
     ...directory("mock", vitestConfig({}), { ...tests, keyv, realClients }, viMock),
