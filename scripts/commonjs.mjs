@@ -1,12 +1,15 @@
-// Builds dist/cjs for require(): a CommonJS copy, with types, of the modules in dist/ that Node loads. The wasm file
-// and the modules for other platforms are not copied.
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+// Builds dist/cjs for Jest, which cannot require() ES modules as Node does. It holds a CommonJS copy of each module and
+// declaration file that a `require` condition in package.json reaches. The wasm file is not copied.
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { transform } from "esbuild";
-import { filesBelow } from "./shell.mjs";
+import manifest from "../package.json" with { type: "json" };
 
-const EXCLUDED =
-  /^(?:cjs|cli|deno|site|tabs|reference|\.stamps)[\\/]|^cli\.|^(?:platform|slim)[\\/](?:browser|browser-engine|deno|fetch-embedded|lazy-embedded|tabs|workerd)\.|^cache[\\/]workerd\.|^remote[\\/]dial-workerd\.|^wasm[\\/]slim|^threads[\\/](?:browser|node-worker)|^cloudflare[\\/]/;
+const PREFIX = "./dist/cjs/";
+
+/** These match the relative imports of a file, and capture them without the extension. */
+const REQUIRE = /\brequire\("(\.[^"]+)\.js"\)/g;
+const TYPE_IMPORT = /\b(?:from |import |import\()"(\.[^"]+)\.js"/g;
 
 /**
  * Replaces wasm/packed.js. require() implies a file system, and bundlers use the ES modules, so the engine is not
@@ -17,17 +20,28 @@ const ENGINE_LOADER = `exports.engineBytes = () => require("node:fs").readFileSy
 /** Writes dist/cjs and returns the paths of its files. */
 export async function commonjs(dist) {
   const out = join(dist, "cjs");
-  const files = filesBelow(dist, (file) => !EXCLUDED.test(file) && /\.(?:js|d\.ts)$/.test(file));
+  rmSync(out, { recursive: true, force: true });
+  const files = new Set(globSync(entryPatterns(manifest.exports), { cwd: dist }));
+  // The loop also visits the files that it adds.
   for (const file of files) {
-    const [from, to] = [join(dist, file), join(out, file)];
+    const from = join(dist, file);
+    const to = join(out, file);
+    const isModule = file.endsWith(".js");
+    const source = file === join("wasm", "packed.js") ? ENGINE_LOADER : readFileSync(from, "utf8");
+    const copy = isModule ? await toCommonJs(source, relative(dirname(to), from)) : source;
     mkdirSync(dirname(to), { recursive: true });
-    if (file.endsWith(".js"))
-      writeFileSync(to, await toCommonJs(readFileSync(from, "utf8"), relative(dirname(to), from)));
-    else copyFileSync(from, to);
+    writeFileSync(to, copy);
+    for (const [, path] of copy.matchAll(isModule ? REQUIRE : TYPE_IMPORT))
+      files.add(join(dirname(file), path + (isModule ? ".js" : ".d.ts")));
   }
-  writeFileSync(join(out, "wasm/packed.js"), ENGINE_LOADER);
   writeFileSync(join(out, "package.json"), '{ "type": "commonjs" }\n');
   return [...files, "package.json"].map((file) => join(out, file));
+}
+
+/** Returns the files in dist/cjs that a target in `exports` names, as glob patterns relative to that directory. */
+function entryPatterns(target) {
+  if (typeof target !== "string") return Object.values(target ?? {}).flatMap(entryPatterns);
+  return target.startsWith(PREFIX) ? [target.slice(PREFIX.length)] : [];
 }
 
 /**
@@ -42,7 +56,7 @@ async function toCommonJs(source, original) {
   // Bundlers take the ES modules, so these always run beside the wasm file.
   const unbundled = source
     .replace(/"#embedded(?:-slim)?"/, '"../platform/not-embedded.js"')
-    // The package.json of dist/cjs hides the package's own name and imports, and Jest has no import().
+    // The package.json of dist/cjs hides the package's own name and imports.
     .replace('import("#tcp")', 'require("./dial-node.js")')
     .replace('import("#websocket")', 'require("./websocket-node.js")')
     .replace('await import("cachelet")', 'require("./platform/node.js")');
@@ -51,8 +65,8 @@ async function toCommonJs(source, original) {
     platform: "node",
     target: "node26",
     charset: "utf8",
-    // `cachelet/remote` loads its clients on demand, which must work in Jest too.
-    supported: { "dynamic-import": !/[\\/]remote[\\/]/.test(original) },
+    // Jest has no import().
+    supported: { "dynamic-import": false },
     define: { "import.meta.url": "cachelet_url" },
     banner,
   });
