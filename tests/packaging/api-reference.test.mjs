@@ -1,4 +1,4 @@
-// Every function, class and constant that the package exports is in docs/api.md. The site generates the pages of the types.
+// Every function, class and constant that the package exports is in docs/api.md. docs-site.test.mjs checks the types.
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -1,17 +1,18 @@
 // Builds the documentation site, and uses it in Chromium under a subpath. The first run installs the site's tools.
 // needs: chromium
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
-import { extname, join } from "node:path";
+import { basename, extname, join } from "node:path";
 import { after, test } from "node:test";
 import { CHARTS, withCharts } from "../../scripts/docs/charts.mjs";
 import { assertLinks } from "../../scripts/docs/links.mjs";
 import { parseTables, parseTranscripts } from "../../scripts/docs/markdown.mjs";
 import { navigation } from "../../scripts/docs/pages.mjs";
 import { buildSite, normalizeBase } from "../../scripts/docs/site.mjs";
+import { importTool } from "../../scripts/docs/tools.mjs";
 import { root } from "../../scripts/shell.mjs";
 import { launch } from "../js/chromium.mjs";
 import { until } from "../support/wait.mjs";
@@ -136,6 +137,29 @@ pageTest("the API reference has a client's members, and links to its commands", 
   await visit(page, "api/cachelet/durable-object/classes/CacheletObject.html");
   assert.equal(await page.title(), "CacheletObject | Cachelet");
   assert.doesNotMatch(await page.locator("main").innerText(), /FIELD_TYPES|NextCacheObject\.ctx/);
+});
+
+/** Returns the declaration files of a target in `exports`, for all runtimes. Those for `require` are copies of them. */
+function declarationsOf(target) {
+  if (typeof target === "string") return target.endsWith(".d.ts") ? globSync(target, { cwd: root }) : [];
+  return Object.entries(target ?? {}).flatMap(([key, inner]) => (key === "require" ? [] : declarationsOf(inner)));
+}
+
+test("every exported name and type has a page in the API reference", async () => {
+  const { TypeScript } = await importTool("typedoc");
+  const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const files = declarationsOf(exports).map((file) => join(root, file));
+  const program = TypeScript.createProgram(files, { noLib: true, types: [] });
+  const checker = program.getTypeChecker();
+  // A driver also exports the names of its library, whose own manual describes them.
+  const isForeign = ({ declarations }) => program.isSourceFileFromExternalLibrary(declarations[0].getSourceFile());
+  const pages = new Set(globSync("api/**/*.html", { cwd: out }).map((file) => basename(file, ".html")));
+  for (const file of files) {
+    const symbols = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)));
+    assert.ok(symbols.length > 0, file);
+    const missing = symbols.filter((symbol) => !pages.has(symbol.name) && !isForeign(symbol)).map(({ name }) => name);
+    assert.deepEqual(missing, [], `The site has no page for these exports of ${file}`);
+  }
 });
 
 /** Returns the code blocks, option rows and text below each method's heading in a command group's page. */
