@@ -47,7 +47,7 @@ const COMMAND_TIMEOUT_MS = 30_000;
 export const commandTimeoutOf = (given: Duration = COMMAND_TIMEOUT_MS): number =>
   timeoutOption("commandTimeout", given);
 
-/** With `sendsHello`, each call begins with HELLO 2, which objects of every release understand. */
+/** With `sendsHello`, each call begins with HELLO 2. */
 export function objectEndpoint<S extends CacheletStub>(access: ObjectAccess<S>, sendsHello = false): Endpoint {
   const commandTimeout = commandTimeoutOf(access.commandTimeout);
   return {

@@ -31,8 +31,8 @@ export async function dialNode(host: string, port: number, options: DialOptions 
 }
 
 /**
- * Wraps a socket. `toWeb` is `Duplex.toWeb`, of which only the readable half is used: in Node 20, the writable half
- * throws an uncaught exception if it is closed while the peer disconnects.
+ * Wraps a socket. `toWeb` is `Duplex.toWeb`, of which only the readable half is used. If the peer disconnects, the
+ * writable half can throw an uncaught exception in Deno, and never settles a large write in Node.
  */
 export function streamOf(socket: Duplex, toWeb: typeof Duplex.toWeb): ByteStream {
   socket.on("error", () => {});

@@ -251,7 +251,6 @@ export class Door {
     if (typeof arg === "string") end = writeText(bytes, at, arg);
     else if (typeof arg !== "object") end = writeNumber(bytes, at, arg);
     else {
-      // Not `length`: an earlier form of this crashed Node 20, whose V8 read the length of what was no array.
       bytes.set(arg, at);
       end = at + arg.byteLength;
     }

@@ -10,8 +10,7 @@ export const ReplyError = shared.ReplyError;
 export type ReplyError = own.ReplyError;
 export const ClosedError = shared.ClosedError;
 export type ClosedError = own.ClosedError;
-// A copy from an earlier release does not have this class.
-export const InterruptedError = shared.InterruptedError ?? own.InterruptedError;
+export const InterruptedError = shared.InterruptedError;
 export type InterruptedError = own.InterruptedError;
 export const EngineLostError = shared.EngineLostError;
 export type EngineLostError = own.EngineLostError;

@@ -119,7 +119,7 @@ export async function openClient(
   }) as Shared;
 }
 
-/** Deno and recent versions of Node have Web Locks, so a server can share a store that does not need a browser. */
+/** Deno and Node have Web Locks, so a server can share a store that does not need a browser. */
 function refuseServerRendering(storage: Storage | undefined): void {
   if ("document" in globalThis || "indexedDB" in globalThis) return;
   if (globalThis.navigator?.locks && !storage?.description?.startsWith("IndexedDB")) return;

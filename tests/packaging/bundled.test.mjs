@@ -76,9 +76,9 @@ function inServiceWorker(files) {
 }
 
 /** Runs a bundle in Node, and returns its output. */
-function inNode(files, prelude = "") {
+function inNode(files) {
   // Top-level names in standard input would become globals.
-  const input = `${prelude}(() => {${files["/stdin.js"]}})();`;
+  const input = `(() => {${files["/stdin.js"]}})();`;
   const { stdout, stderr } = spawnSync(process.execPath, ["-"], { input, encoding: "utf8" });
   return stdout + stderr;
 }
@@ -201,7 +201,5 @@ test("a Worker never contains the embedded engine", async () => {
 
 test("openShared() explains that it cannot run during server rendering", async () => {
   const files = await bundle(shared("cachelet/tabs"), { platform: "node" });
-  // Node has Web Locks from version 24.
-  for (const prelude of ["", "globalThis.navigator ??= {}; navigator.locks ??= {};"])
-    assert.match(inNode(files, prelude), /^result: StorageError: openShared\(\) needs a browser .* server rendering/);
+  assert.match(inNode(files), /^result: StorageError: openShared\(\) needs a browser .* server rendering/);
 });
