@@ -207,7 +207,7 @@ async function buildFacade() {
 }
 
 function packageInputs(wasmOutputs) {
-  return fingerprint([facadeInputs(wasmOutputs)], ["scripts/commonjs.mjs", "scripts/packed.mjs", "scripts/slim.mjs", ...wasmOutputs, ...engines().map(([wasm]) => wasm)]);
+  return fingerprint([facadeInputs(wasmOutputs)], ["package.json", "scripts/commonjs.mjs", "scripts/packed.mjs", "scripts/slim.mjs", ...wasmOutputs, ...engines().map(([wasm]) => wasm)]);
 }
 
 /** The engines that were compiled, each with the module that embeds it. A quick build, or that of `npm test`, may lack the slim one. */
