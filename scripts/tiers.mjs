@@ -1,15 +1,21 @@
 // @ts-check
-// Finds the files `*.test.mjs` in tests/SUBJECT and tests/SUBJECT/TOPIC, and assigns each to a tier.
+// Finds the test files, and assigns each to a tier.
 // A file that no tier lists is an integration test. Data safety tests stay in CI: give a slow one a short form.
-import { readdirSync, readFileSync } from "node:fs";
-import { join, posix, resolve } from "node:path";
-import { exemptFiles } from "./checked-files.mjs";
+import { globSync, readFileSync } from "node:fs";
+import { join, resolve, sep } from "node:path";
 import { Advice, root } from "./shell.mjs";
 
 /** @typedef {{ path: string, tier: string, needs: string[] }} TestFile */
 
-/** The lint-exempt tests, which predate the name `*.test.mjs`. In these folders, other exempt files are helpers. */
-const EXEMPT_TEST = /^(?:js\/run-|clients\/[^_]|packaging\/)/;
+/** Glob patterns of the test files, below tests/. */
+const PATTERNS = [
+  "*/*.test.mjs",
+  "*/*/*.test.mjs",
+  // These files predate the name `*.test.mjs`.
+  "clients/[!_]*.mjs",
+  "js/run-*.mjs",
+  "packaging/{facade,generated,stores,types}.mjs",
+];
 
 /**
  * Path prefixes below tests/, by tier. `check` and `core` need only Node and Rust, and not the slim engine.
@@ -121,23 +127,10 @@ export const lanesOf = (path) => LANES[path.replace(/^tests\//, "")] ?? 1;
 export const hasLongForm = (path) =>
   /from "[./\w]*\/support\/selection\.mjs";$/m.test(readFileSync(resolve(root, path), "utf8"));
 
-/**
- * @param {string} folder a path below tests/, like the results
- * @returns {string[]}
- */
-function subfolders(folder) {
-  return readdirSync(join(root, "tests", folder), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory() && !entry.name.startsWith("."))
-    .map(({ name }) => posix.join(folder, name));
-}
-
 /** @returns {TestFile[]} */
 export function testFiles() {
-  const exempt = exemptFiles();
-  const names = subfolders("")
-    .flatMap((subject) => [subject, ...subfolders(subject)])
-    .flatMap((folder) => readdirSync(join(root, "tests", folder)).map((file) => `${folder}/${file}`))
-    .filter((name) => name.endsWith(".test.mjs") || (exempt.has(`tests/${name}`) && EXEMPT_TEST.test(name)))
+  const names = globSync(PATTERNS, { cwd: join(root, "tests") })
+    .map((name) => name.replaceAll(sep, "/"))
     .sort();
   const stale = [...Object.values(TIERS), COMPILING, Object.keys(LANES)]
     .flat()
