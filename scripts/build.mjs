@@ -26,7 +26,7 @@ import { silenceChecks } from "./shrink/checks.mjs";
 import { shortenImportNames } from "./shrink/imports.mjs";
 import { shrink } from "./shrink/index.mjs";
 import { slim } from "./slim.mjs";
-import { Advice, exclusively, filesBelow, find, fingerprint, isMain, onCi, program, root, run, say, withProgress } from "./shell.mjs";
+import { Advice, exclusively, filesBelow, find, fingerprint, onCi, program, root, run, say, withProgress } from "./shell.mjs";
 import { wasmEnv, wasmRust } from "./toolchain.mjs";
 
 const dist = join(root, "dist");
@@ -249,6 +249,6 @@ function sizeOf(path) {
   return statSync(join(root, path), { throwIfNoEntry: false })?.size ?? -1;
 }
 
-if (isMain(import.meta.url)) {
+if (import.meta.main) {
   await program(() => build({ force: process.argv.includes("--force"), serverOnly: process.argv.includes("--server-only"), ...(process.argv.includes("--slim") ? { withSlim: true } : {}) }));
 }

@@ -5,7 +5,7 @@
 // or those in FILE, into the checked-in tests/durations.json.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { Advice, isMain, program, root, say } from "./shell.mjs";
+import { Advice, program, root, say } from "./shell.mjs";
 import { testFiles } from "./tiers.mjs";
 
 const RECORDED = join(root, "tests/durations.json");
@@ -29,7 +29,7 @@ export function saveDurations(durations, file = MEASURED) {
   writeFileSync(file, `${JSON.stringify(Object.fromEntries(entries), null, 2)}\n`);
 }
 
-if (isMain(import.meta.url)) {
+if (import.meta.main) {
   await program(async () => {
     const [source = MEASURED] = process.argv.slice(2);
     if (!existsSync(source)) throw new Advice(`${source} does not exist. Run the tests first.`);

@@ -7,7 +7,7 @@ import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { install } from "./apt.mjs";
-import { filesBelow, find, isMain, program, root, run, say } from "./shell.mjs";
+import { filesBelow, find, program, root, run, say } from "./shell.mjs";
 import { nativeRust, wasmRust } from "./toolchain.mjs";
 
 const crate = join(root, "tests/fuzz");
@@ -62,7 +62,7 @@ async function watch(file, args, env) {
   return { held: code === 0, output };
 }
 
-if (isMain(import.meta.url)) {
+if (import.meta.main) {
   await program(async () => {
     const rust = await wasmRust();
     const [seconds = "60", ...names] = process.argv.slice(2);

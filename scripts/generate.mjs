@@ -15,7 +15,7 @@ import { differencesPage } from "../tests/js/oracle/listed.mjs";
 import { commandsPage } from "./commands-page.mjs";
 import { readManifest } from "./manifest.mjs";
 import { methodExample } from "./method-examples.mjs";
-import { Advice, isMain, program, root, run, say } from "./shell.mjs";
+import { Advice, program, root, run, say } from "./shell.mjs";
 import { nativeRust, wasmRust } from "./toolchain.mjs";
 
 const GEO_UNIT = 'unit: Word<"M" | "KM" | "FT" | "MI">';
@@ -625,7 +625,7 @@ export function following() {
   return { "docs/commands.md": page, "js/generated/commands.ts": generate(methods, commands), "js/generated/marks.ts": marked(commands), "js/generated/reads.ts": kept(commands), "js/generated/routes.ts": routes(commands), "js/generated/traits.ts": traits(commands), "js/generated/slim.ts": leftOut(commands), "docs/differences.md": differencesPage().fresh };
 }
 
-if (isMain(import.meta.url)) {
+if (import.meta.main) {
   await program(async () => {
     const rust = await nativeRust(await wasmRust());
     const env = { ...process.env, ...rust.env, UPDATE_GENERATED: "1" };

@@ -11,7 +11,7 @@ import { fromBase64 } from "../js/resp/base64.ts";
 const text = "${text}";
 export const engineBytes = () => gunzipSync(fromBase64(text));`;
   const { outputFiles } = await build({
-    stdin: { contents, resolveDir: import.meta.dirname ?? "." },
+    stdin: { contents, resolveDir: import.meta.dirname },
     bundle: true,
     write: false,
     format: "esm",

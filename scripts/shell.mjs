@@ -2,13 +2,14 @@
 // Plain Node without dependencies, because these run before `npm ci` has.
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { accessSync, constants, existsSync, mkdirSync, openSync, closeSync, readFileSync, readdirSync, realpathSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { accessSync, constants, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, dirname, join, relative, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
+import { setTimeout } from "node:timers/promises";
 
 /** The folder that holds package.json. */
-export const root = resolve(dirname(fileURLToPath(import.meta.url)), "..");
+export const root = dirname(import.meta.dirname);
 
 /** The tool cache, shared by all checkouts: wasm-bindgen, reference servers, Python libraries. */
 export const cacheDir = resolve(process.env.CACHELET_CACHE || join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "cachelet"));
@@ -57,23 +58,6 @@ export async function program(main) {
   }
 }
 
-/**
- * Whether two paths name the same existing file, despite links, substituted drives and differences in case.
- * @param {string} first
- * @param {string} second
- * @returns {boolean}
- */
-export function isSameFile(first, second) {
-  return existsSync(first) && existsSync(second) && realpathSync.native(first) === realpathSync.native(second);
-}
-
-/**
- * Whether Node was started with this module. Node resolves links in a module's URL, but not in `process.argv`.
- * @param {string} url the module's `import.meta.url`
- * @returns {boolean}
- */
-export const isMain = (url) => isSameFile(process.argv[1] ?? "", fileURLToPath(url));
-
 /** Every place in PATH (and `extra` folders) where the program stands, in order, each once. */
 export function findAll(name, extra = []) {
   const found = [];
@@ -112,12 +96,10 @@ export function ask(command, args, options = {}) {
 }
 
 /** Run with the terminal passed on; true when it exits with 0. */
-export function run(command, args, options = {}) {
-  return new Promise((done, fail) => {
-    const child = spawn(command, args, { cwd: root, stdio: ["ignore", "inherit", "inherit"], ...options });
-    child.on("error", fail);
-    child.on("close", (code) => done(code === 0));
-  });
+export async function run(command, args, options = {}) {
+  const child = spawn(command, args, { cwd: root, stdio: ["ignore", "inherit", "inherit"], ...options });
+  const [code] = await once(child, "close");
+  return code === 0;
 }
 
 /** Windows limits a command line to 32,767 characters. This leaves room for the program and its options. */
@@ -153,7 +135,7 @@ export function filesBelow(folder, keep = () => true) {
   if (!existsSync(folder)) return [];
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
-    .map((entry) => relative(folder, join(entry.parentPath ?? entry.path, entry.name)))
+    .map((entry) => relative(folder, join(entry.parentPath, entry.name)))
     .filter(keep)
     .sort();
 }
@@ -176,9 +158,7 @@ export async function exclusively(path, what, work) {
   mkdirSync(dirname(path), { recursive: true });
   for (let told = false; ; ) {
     try {
-      const handle = openSync(path, "wx");
-      writeFileSync(handle, String(process.pid));
-      closeSync(handle);
+      writeFileSync(path, String(process.pid), { flag: "wx" });
       break;
     } catch (error) {
       if (error.code !== "EEXIST") throw error;
@@ -188,7 +168,7 @@ export async function exclusively(path, what, work) {
       }
       if (!told) say(`waiting for another ${what} to finish (lock: ${path})`);
       told = true;
-      await new Promise((wake) => setTimeout(wake, 200));
+      await setTimeout(200);
     }
   }
   const release = () => rmSync(path, { force: true });

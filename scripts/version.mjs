@@ -3,7 +3,7 @@
 // `npm run check` fails if a copy is stale. The CLI reads package.json, and INFO reports the crate's version.
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isMain, root } from "./shell.mjs";
+import { root } from "./shell.mjs";
 
 const MANIFESTS = [
   "package-lock.json",
@@ -34,4 +34,4 @@ export function staleVersions() {
   });
 }
 
-if (isMain(import.meta.url)) for (const [path, text] of staleVersions()) writeFileSync(join(root, path), text);
+if (import.meta.main) for (const [path, text] of staleVersions()) writeFileSync(join(root, path), text);

@@ -1,7 +1,7 @@
 // The checkout and the scripts stay within the rules of Windows and macOS. These tests run on every system.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, sep } from "node:path";
 import { after, test } from "node:test";
@@ -65,11 +65,4 @@ test("npm is found in the layout of Windows, also when another package manager r
   const main = write("npm.mjs", `import { npmCommand } from ${script("npm.mjs")}; console.log(npmCommand()[1]);`);
   for (const npm_execpath of [undefined, write("yarn.js", "")])
     assert.equal(node([main], { PATH, npm_execpath }), entry);
-});
-
-test("a script that is started through a link knows that it is the main module", () => {
-  const source = `import { isMain } from ${script("shell.mjs")};
-    console.log(isMain(import.meta.url), isMain(${script("shell.mjs")}));`;
-  symlinkSync(dirname(write("real/main.mjs", source)), join(directory, "link"), "junction");
-  assert.equal(node([join(directory, "link/main.mjs")]), "true false");
 });
