@@ -4,9 +4,10 @@
 // Built with the stable compiler: coverage is a pass of LLVM that needs no nightly flag. AddressSanitizer does need one,
 // so tests/cargo/valgrind.mjs checks memory accesses instead. Compiling libFuzzer requires a C++ compiler.
 import { spawn } from "node:child_process";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { install } from "./apt.mjs";
+import { readToml } from "./manifest.mjs";
 import { filesBelow, find, program, root, run, say } from "./shell.mjs";
 import { nativeRust, wasmRust } from "./toolchain.mjs";
 
@@ -18,10 +19,10 @@ const limits = ["-rss_limit_mb=1024", "-timeout=10"];
 const coverage = ["level=4", "inline-8bit-counters", "pc-table", "trace-compares"].map((one) => `-Cllvm-args=-sanitizer-coverage-${one}`);
 
 /** The targets' names. */
-export const targets = [...readFileSync(join(crate, "Cargo.toml"), "utf8").matchAll(/^path = "targets\/(.*)\.rs"$/gm)].map((found) => found[1]);
+const targets = () => readToml("tests/fuzz/Cargo.toml").bin.map(({ name }) => name);
 
 /** Builds the targets and runs each of `names` for so many seconds; how many held, and how many found something. */
-export async function fuzz(native, host, seconds, names = targets) {
+export async function fuzz(native, host, seconds, names) {
   if (!find("c++", "g++", "clang++")) {
     await install(["g++"], { why: "libFuzzer is C++ and has to be compiled.", takes: "under a minute, 0.2 GB" });
   }
@@ -66,7 +67,7 @@ if (import.meta.main) {
   await program(async () => {
     const rust = await wasmRust();
     const [seconds = "60", ...names] = process.argv.slice(2);
-    const { passed, failed, skipped } = await fuzz(await nativeRust(rust), rust.host, Number(seconds), names.length > 0 ? names : targets);
+    const { passed, failed, skipped } = await fuzz(await nativeRust(rust), rust.host, Number(seconds), names.length > 0 ? names : targets());
     process.stdout.write(`${passed} passed, ${failed} failed, ${skipped} skipped\n`);
     return failed > 0 ? 1 : 0;
   });

@@ -8,12 +8,12 @@ import { basename, delimiter, dirname, join } from "node:path";
 import { install } from "./apt.mjs";
 import { condaInstall, condaPrograms } from "./conda.mjs";
 import { readCrate, readManifest } from "./manifest.mjs";
+import { dependencies } from "./npm.mjs";
 import { Advice, ask, cacheDir, exclusively, find, findAll, isProgram, noInstall, run, say } from "./shell.mjs";
 
 const target = "wasm32-unknown-unknown";
 const cargoHome = process.env.CARGO_HOME || join(homedir(), ".cargo");
-const CONDA_VERSION = readCrate().rustVersion;
-const CONDA_NAME = `rust-${CONDA_VERSION}`;
+const condaName = (version) => `rust-${version}`;
 
 /**
  * A Rust that compiles for wasm32.
@@ -31,7 +31,9 @@ const CONDA_NAME = `rust-${CONDA_VERSION}`;
  * The Rust to build wasm with; installs what is missing.
  * @returns {Promise<Rust>}
  */
-export function wasmRust() {
+export async function wasmRust() {
+  // Reading the required version from Cargo.toml needs an npm package.
+  await dependencies();
   // rustup fails when two processes add the same target at once.
   return exclusively(join(cacheDir, "rust.lock"), "Rust setup", async () => {
     const rusts = [...installedRusts()];
@@ -80,7 +82,7 @@ export async function nativeRust(rust) {
 /** Every usable rustc on this machine, the one in PATH first; with RUSTC set, only that one makes wasm. */
 function* installedRusts(only = process.env.RUSTC) {
   const { rustVersion } = readCrate();
-  const paths = only ? [only] : findAll("rustc", [join(cargoHome, "bin"), "/usr/bin", condaPrograms(CONDA_NAME)]);
+  const paths = only ? [only] : findAll("rustc", [join(cargoHome, "bin"), "/usr/bin", condaPrograms(condaName(rustVersion))]);
   const known = new Set();
   for (const path of paths) {
     const rust = describe(path);
@@ -139,9 +141,10 @@ async function addRustupTarget(rusts) {
 
 /** For machines without rustup, or where rustup cannot download. */
 async function condaRust() {
-  const advice = `The build needs Rust ${readCrate().rustVersion} or later with the wasm32 target. Get it from https://rustup.rs and run: rustup target add ${target}`;
+  const { rustVersion } = readCrate();
+  const advice = `The build needs Rust ${rustVersion} or later with the wasm32 target. Get it from https://rustup.rs and run: rustup target add ${target}`;
   if (noInstall || process.env.RUSTC) throw new Advice(advice);
-  const bin = await condaInstall(CONDA_NAME, [`rust=${CONDA_VERSION}`, `rust-std-${target}=${CONDA_VERSION}`], advice);
+  const bin = await condaInstall(condaName(rustVersion), [`rust=${rustVersion}`, `rust-std-${target}=${rustVersion}`], advice);
   const rust = describe(join(bin, exe("rustc")));
   if (!rust || !hasTarget(rust)) throw new Advice(`the Rust in ${bin} does not work on this system. ${advice}`);
   return rust;

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { bindgenTool } from "../../scripts/bindgen.mjs";
-import { readManifest } from "../../scripts/manifest.mjs";
+import { readManifest, readToml } from "../../scripts/manifest.mjs";
 import { root } from "../../scripts/shell.mjs";
 import { shrink } from "../../scripts/shrink/index.mjs";
 import { wasmEnv, wasmRust } from "../../scripts/toolchain.mjs";
@@ -14,7 +14,7 @@ const manifest = readManifest();
 const rust = await wasmRust();
 const tool = await bindgenTool(rust, "bindgen");
 const folder = join(root, "target/weights");
-const all = JSON.parse(/^default = (.*)$/m.exec(readFileSync(join(root, "Cargo.toml"), "utf8"))[1]);
+const all = readToml("Cargo.toml").features.default;
 const weigh = (wasm) => gzipSync(wasm, { level: 9 }).length / 1024;
 const whole = weigh(readFileSync(join(root, "dist/wasm/cachelet.wasm")));
 

@@ -1,10 +1,11 @@
 // The scripts load in a fresh clone, and install nothing on the system without consent.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { pathToFileURL } from "node:url";
 import { buildSync } from "esbuild";
 import { root } from "../../scripts/shell.mjs";
 import { testFiles } from "../../scripts/tiers.mjs";
@@ -30,6 +31,13 @@ test("no npm script imports a package before it can install it", () => {
       files.add(path);
     }
   }
+});
+
+test("the modules that read TOML load without node_modules", async (t) => {
+  const clone = mkdtempSync(join(tmpdir(), "cachelet-clone-"));
+  t.after(() => rmSync(clone, { recursive: true }));
+  cpSync(join(root, "scripts"), join(clone, "scripts"), { recursive: true, filter: (path) => !path.endsWith("docs") });
+  for (const name of ["build", "fuzz", "needs"]) await import(pathToFileURL(join(clone, `scripts/${name}.mjs`)));
 });
 
 test("npm test needs only Node and Rust", () => {
