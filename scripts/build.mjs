@@ -23,10 +23,9 @@ import { factory, factoryTypes } from "./glue.mjs";
 import { readCrate, readManifest } from "./manifest.mjs";
 import { dependencies } from "./npm.mjs";
 import { silenceChecks } from "./shrink/checks.mjs";
-import { shortenImportNames } from "./shrink/imports.mjs";
 import { shrink } from "./shrink/index.mjs";
 import { slim } from "./slim.mjs";
-import { Advice, exclusively, filesBelow, find, fingerprint, onCi, program, root, run, say, withProgress } from "./shell.mjs";
+import { Advice, exclusively, filesBelow, fingerprint, onCi, program, root, run, say, withProgress } from "./shell.mjs";
 import { wasmEnv, wasmRust } from "./toolchain.mjs";
 
 const dist = join(root, "dist");
@@ -100,7 +99,7 @@ export async function buildWasm(manifest) {
 
 /** The engine of cachelet/slim. Its glue is the other's: what they import does not differ. */
 function buildSlim(manifest) {
-  const settings = { ...manifest, rustc: { ...manifest.rustc, flags: manifest.slim.flags }, shrink: manifest["slim-shrink"] };
+  const settings = { ...manifest, rustc: { ...manifest.rustc, flags: manifest.slim.flags, "silence-checks": manifest.slim["silence-checks"] } };
   return compiled("the slim engine", settings, "target/slim", ["--no-default-features", "--features", manifest.slim.features.join(",")], (wasm) => [["slim.wasm", wasm]]);
 }
 
@@ -114,7 +113,7 @@ async function compiled(title, manifest, folder, features, files) {
   const args = ["build", "--lib", "--target", target, "--profile", profile, "--target-dir", join(root, folder), ...features];
   if (onCi) args.push("--locked");
   const stack = profile === "release" ? [`-Clink-arg=-zstack-size=${manifest.build["stack-size"]}`] : [];
-  const { passes, "silence-checks": silencesChecks } = profile === "release" ? manifest.shrink : {};
+  const silencesChecks = profile === "release" && manifest.rustc["silence-checks"];
   const relocations = silencesChecks ? ["-Clink-arg=--emit-relocs"] : [];
   const env = wasmEnv(rust, { ...manifest.rustc, flags: [...(manifest.rustc.flags ?? []), ...relocations, ...stack] });
   // See src/memory/audit.rs.
@@ -137,23 +136,14 @@ async function compiled(title, manifest, folder, features, files) {
     if (!(await run(bindgen, [module, work, ...flags]))) {
       throw new Advice("wasm-bindgen failed; see its message above. Cargo.toml and scripts/bindgen/Cargo.toml must name the same version.");
     }
-    let wasm = join(work, `${name}_bg.wasm`);
-    if (passes) writeFileSync(wasm, shrink(readFileSync(wasm), passes));
-    if (manifest["wasm-opt"]?.enabled) wasm = await optimise(wasm, manifest["wasm-opt"].flags ?? ["-O3"]);
+    const wasm = readFileSync(join(work, `${name}_bg.wasm`));
     mkdirSync(out, { recursive: true });
     const glue = (end) => readFileSync(join(work, name + end), "utf8");
-    const made = files(readFileSync(wasm), (end) => (passes ? shortenImportNames(glue(end)) : glue(end)));
+    const made = files(profile === "release" ? shrink(wasm) : wasm, glue);
     return made.map(([file, content]) => replace(join(out, file), content));
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
-}
-
-async function optimise(wasm, flags) {
-  const tool = find("wasm-opt");
-  if (!tool) throw new Advice("wasm-pack.toml enables wasm-opt, and there is none in PATH.\n  apt-get install binaryen, or set enabled = false in [wasm-opt].");
-  if (!(await run(tool, [...flags, wasm, "-o", `${wasm}.opt`]))) throw new Advice("wasm-opt failed; see its message above.");
-  return `${wasm}.opt`;
 }
 
 /** TypeScript, and what lies beside it and is to be published as it is. */

@@ -1,12 +1,12 @@
 // @ts-check
 // Makes the checks that Rust inserts, such as bounds checks, trap without a message, and also `unwrap` and `expect`. The
 // checks themselves stay, and `panic!` with a message still reports its text and location. Stable Rust has no option for this.
-import { decode, encode, OP } from "./module.mjs";
+import { decode, encode, OP, plain } from "./module.mjs";
 import { readRelocations } from "./relocations.mjs";
-import { discardValue, removeUnusedParameters, replaceWithTrap } from "./unused.mjs";
 
 /** @typedef {import("./module.mjs").Module} Module */
 /** @typedef {import("./module.mjs").Func} Func */
+/** @typedef {import("./module.mjs").Instruction} Instruction */
 /** @typedef {import("./relocations.mjs").Target} Target */
 
 /** The mangled names of the standard library's functions that report a failed check. Missing one only costs bytes. */
@@ -21,7 +21,6 @@ export function silenceChecks(wasm) {
   const module = decode(wasm);
   const relocations = readRelocations(module);
   module.functions.forEach(removeReports);
-  removeUnusedParameters(module);
   eraseUnreachable(module, relocations);
   module.sections = module.sections.filter(({ name }) => name !== "linking" && !name?.startsWith("reloc."));
   return encode(module);
@@ -29,7 +28,7 @@ export function silenceChecks(wasm) {
 
 /** @param {Func} func */
 function removeReports(func) {
-  /** @type {import("./module.mjs").Instruction[]} */
+  /** @type {Instruction[]} */
   const code = [];
   for (const [at, instruction] of func.code.entries()) {
     const { callee } = instruction;
@@ -46,6 +45,26 @@ function removeReports(func) {
 }
 
 /**
+ * Discards the value that `code` leaves on top of the stack, by not computing it where that is easy to see.
+ * @param {Instruction[]} code
+ */
+function discardValue(code) {
+  const { op, local } = code[code.length - 1];
+  if (op === OP.const || op === OP.get) {
+    code.pop();
+  } else if (op === OP.tee) {
+    code[code.length - 1] = { op: OP.set, local };
+  } else if (op >= 0x6a && op <= 0x6c) {
+    // i32.add, i32.sub and i32.mul have two operands, and cannot trap.
+    code.pop();
+    discardValue(code);
+    discardValue(code);
+  } else {
+    code.push(plain(OP.drop));
+  }
+}
+
+/**
  * Repeats the linker's garbage collection. Unreachable data becomes zeros, which compress to almost nothing.
  * @param {Module} module
  * @param {ReturnType<typeof readRelocations>} relocations
@@ -54,7 +73,11 @@ function eraseUnreachable(module, { objects, roots, targetsOf }) {
   /** @type {Set<Target>} */
   const reached = new Set([...roots, ...module.exports.flatMap(({ func }) => func ?? [])]);
   for (const source of reached) for (const target of targetsOf(source)) reached.add(target);
-  for (const func of module.functions) if (!reached.has(func)) replaceWithTrap(func);
+  for (const func of module.functions) {
+    if (reached.has(func)) continue;
+    func.locals = [];
+    func.code = [OP.unreachable, OP.end].map(plain);
+  }
   // Objects can overlap, because the linker merges strings.
   const live = objects.filter((object) => reached.has(object)).map(({ bytes }) => [bytes, Buffer.from(bytes)]);
   for (const { bytes } of objects) bytes.fill(0);

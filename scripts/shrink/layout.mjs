@@ -1,5 +1,5 @@
 // @ts-check
-// Passes that make code repeat itself within gzip's window of 32 KB. They change no instruction's meaning.
+// Orders the functions so that similar code falls within gzip's window of 32 KB.
 import { encodeBody } from "./module.mjs";
 
 /** @typedef {import("./module.mjs").Module} Module */
@@ -10,14 +10,6 @@ const GRAM_BYTES = 6;
 const MAX_OCCURRENCES = 150;
 /** The value of a match falls to 1/e at this distance. */
 const DECAY_BYTES = 12_000;
-
-/**
- * Gives every load and store the same alignment hint. x64 and ARM64 processors need none.
- * @param {Module} module
- */
-export function clearAlignmentHints({ functions }) {
-  for (const { code } of functions) for (const { bytes, alignAt } of code) if (bytes && alignAt) bytes[alignAt] = 0;
-}
 
 /**
  * Orders the functions greedily: the next is the one that has the most substrings in the recent output, for its size.

@@ -12,7 +12,6 @@
  * @property {number} [value] of `i32.const`
  * @property {number[]} [depths] the targets of a branch
  * @property {number[]} [bytes] the whole encoding of any other instruction
- * @property {number} [alignAt] the position of a load's or store's alignment hint in `bytes`
  *
  * @typedef {object} Func
  * @property {string} name
@@ -51,7 +50,6 @@ export const OP = {
   tee: 0x22,
   globalGet: 0x23,
   const: 0x41,
-  eqz: 0x45,
 };
 export const I32 = 0x7f;
 export const I64 = 0x7e;
@@ -126,18 +124,18 @@ export class Reader {
 }
 
 /**
- * The immediates of an instruction: `n` is a number, `a` an alignment hint, `b` a byte and `l` a list of numbers.
+ * The immediates of an instruction: `n` is a number, `b` a byte and `l` a list of numbers.
  * @param {number} op
  * @param {number} sub the second opcode, after a prefix
  */
 function immediates(op, sub) {
   if (op === 0xfc && sub <= 17) return sub <= 7 ? "" : sub <= 14 && sub % 2 === 0 ? "nn" : "n";
   if (op === 0xfd) {
-    if (sub <= 11 || sub === 92 || sub === 93) return "an";
+    if (sub <= 11 || sub === 92 || sub === 93) return "nn";
     if (sub <= 13) return "b".repeat(16);
-    return sub >= 84 && sub <= 91 ? "anb" : sub >= 21 && sub <= 34 ? "b" : "";
+    return sub >= 84 && sub <= 91 ? "nnb" : sub >= 21 && sub <= 34 ? "b" : "";
   }
-  if (op >= 0x28 && op <= 0x3e) return "an";
+  if (op >= 0x28 && op <= 0x3e) return "nn";
   if (op >= 0x45 && op <= 0xc4) return "";
   return IMMEDIATES.get(op);
 }
@@ -168,13 +166,12 @@ function readInstruction(reader, functions) {
   if (op === OP.brTable) return { op, depths: [...reader.list(() => reader.number()), reader.number()] };
   const kinds = immediates(op, op >= 0xfc ? reader.number() : 0);
   if (kinds === undefined) throw new Error(`unsupported instruction 0x${op.toString(16)}`);
-  const alignAt = kinds.startsWith("a") ? reader.at - start : undefined;
   for (const kind of kinds) {
     if (kind === "b") reader.byte();
     else if (kind === "l") reader.list(() => reader.number());
     else reader.number();
   }
-  return { op, bytes: reader.since(start), alignAt };
+  return { op, bytes: reader.since(start) };
 }
 
 /**
@@ -262,7 +259,7 @@ function leb(value, isSigned = false) {
   }
 }
 
-export const sized = (/** @type {Uint8Array | number[]} */ bytes) =>
+const sized = (/** @type {Uint8Array | number[]} */ bytes) =>
   Buffer.concat([Buffer.from(leb(bytes.length)), Buffer.from(bytes)]);
 const list = (/** @type {(Uint8Array | number[])[]} */ items) =>
   Buffer.concat([leb(items.length), ...items].map((item) => Buffer.from(item)));
@@ -292,7 +289,6 @@ export function encode({ sections, types, imports, functions, exports, elements 
   functions.forEach((func, at) => (func.index = imports.length + at));
   /** @type {Record<number, Buffer>} */
   const changed = {
-    [SECTION.type]: list(types.map(({ params, results }) => [0x60, ...sized(params), ...sized(results)])),
     [SECTION.function]: list(functions.map(({ type }) => leb(types.indexOf(type)))),
     [SECTION.export]: list(exports.map(({ head, index, func }) => [...head, ...leb(func?.index ?? index)])),
     [SECTION.element]: list(

@@ -38,6 +38,6 @@ for (const families of process.argv.slice(2)) {
     { cwd: root, env: wasmEnv(rust), stdio: "pipe" },
   );
   execFileSync(tool, [join(folder, target, "release/cachelet.wasm"), folder, ...manifest["wasm-bindgen"].flags]);
-  const wasm = shrink(readFileSync(join(folder, "cachelet_bg.wasm")), manifest.shrink.passes);
+  const wasm = shrink(readFileSync(join(folder, "cachelet_bg.wasm")));
   console.log(`${families}: ${(whole - weigh(wasm)).toFixed(1)} KB of ${whole.toFixed(1)}`);
 }

@@ -120,7 +120,7 @@ extern "C" fn merged_strings() {
     show(const { as_str(LIVE_WHOLE) });
 }
 
-/// The location is an unused parameter once the check is silent.
+/// The failed check reports a location that its caller passes.
 #[track_caller]
 #[inline(never)]
 fn tracked(at: usize) -> u32 {

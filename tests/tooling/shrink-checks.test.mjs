@@ -102,12 +102,6 @@ test("functions that only failed checks use become traps, and keep their indices
   assert.equal(after[at].code.length, 2);
 });
 
-test("a function loses its location parameter if only a failed check used it", () => {
-  const parameters = (wasm, pattern) =>
-    decode(wasm).functions.find(({ name }) => pattern.test(name)).type.params.length;
-  assert.equal(parameters(silent, /7tracked/), parameters(linked, /7tracked/) - 1);
-});
-
 test("an exported static keeps its value, and so does the data that it points to", () => {
   const { exports } = new WebAssembly.Instance(new WebAssembly.Module(silent), { host: { print() {} } });
   const memory = Buffer.from(exports.memory.buffer);
@@ -116,11 +110,8 @@ test("an exported static keeps its value, and so does the data that it points to
 });
 
 test("the passes of each engine together keep the behavior of compiled Rust", () => {
-  for (const [wasm, { passes }] of [
-    [linked, manifest.shrink],
-    [silent, manifest["slim-shrink"]],
-  ]) {
-    const shrunk = shrink(wasm, passes);
+  for (const wasm of [linked, silent]) {
+    const shrunk = shrink(wasm);
     for (const name of names) assert.deepEqual(observe(shrunk, name), observe(wasm, name), name);
   }
 });

@@ -1,13 +1,12 @@
-// The passes of scripts/shrink that rewrite control flow and locals must keep the result of random programs.
+// The pass of scripts/shrink that allocates locals must keep the result of random programs.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { introduceIfs } from "../../scripts/shrink/branches.mjs";
 import { allocateLocals } from "../../scripts/shrink/locals.mjs";
 import { decode, encode, I32, I64, OP, plain, SECTION } from "../../scripts/shrink/module.mjs";
 
 const PROGRAMS = 150;
 const [ADD, MULTIPLY, AND, FIRST_I32_COMPARISON, FIRST_I64_COMPARISON] = [0x6a, 0x6c, 0x71, 0x46, 0x51];
-const [WRAP, EXTEND] = [0xa7, 0xac];
+const [EQZ, WRAP, EXTEND] = [0x45, 0xa7, 0xac];
 /** Locals 0 and 1 are the parameters, and locals below `WIDE` are `i32`. */
 const [WIDE, DATA_LOCALS, HASH, ITERATIONS] = [5, 7, 7, 8];
 
@@ -23,7 +22,7 @@ function randomFunction(type, random) {
   const condition = () =>
     [
       () => [...read(), constant(1), plain(AND)],
-      () => [...read(), access(OP.tee, random(WIDE)), plain(OP.eqz)],
+      () => [...read(), access(OP.tee, random(WIDE)), plain(EQZ)],
       () => [...read(), ...read(), plain(FIRST_I32_COMPARISON + random(10))],
       () => [...wide(), ...wide(), plain(FIRST_I64_COMPARISON + random(10))],
     ][random(4)]();
@@ -60,6 +59,8 @@ function randomFunction(type, random) {
       () => block(OP.block, inside(OP.block), read(), branch(OP.brTable, 0, exit() + 1, 0)),
       () => block(OP.block, guarded()),
       () => block(OP.block, block(OP.block, guarded(OP.block), branch(OP.br, 1)), inside(OP.block)),
+      () => [...condition(), ...block(OP.if, inside(OP.if))],
+      () => [...condition(), ...block(OP.if, inside(OP.if), plain(OP.else), inside(OP.if))],
       () => (open.includes(OP.loop) ? observe() : block(OP.loop, inside(OP.loop), repeat())),
     ];
     return Array.from({ length: 2 + random(3) }, () => kinds[random(open.length > 3 ? 5 : kinds.length)]()).flat();
@@ -74,7 +75,10 @@ function randomModule() {
   const type = { params: [I32, I32], results: [I32] };
   const functions = Array.from({ length: PROGRAMS }, () => randomFunction(type, random));
   const exports = functions.map((func, at) => ({ head: [`${at}`.length, ...Buffer.from(`${at}`), 0], func }));
-  const sections = [SECTION.type, SECTION.function, SECTION.export, SECTION.code].map((id) => ({ id }));
+  const sections = [
+    { id: SECTION.type, bytes: [1, 0x60, 2, I32, I32, 1, I32] },
+    ...[SECTION.function, SECTION.export, SECTION.code].map((id) => ({ id })),
+  ];
   return encode({ sections, types: [type], imports: [], functions, exports, elements: [] });
 }
 
@@ -83,14 +87,11 @@ function results(wasm) {
   return Object.values(exports).map((run) => [run(0, 0), run(1, -2), run(3, 2), run(-1, -1)]);
 }
 
-test("introducing ifs and allocating locals changes no result", () => {
+test("allocating locals changes no result", () => {
   const original = randomModule();
   const module = decode(original);
-  for (const pass of [introduceIfs, allocateLocals]) {
-    const before = encode(module);
-    pass(module);
-    const after = encode(module);
-    assert.ok(!after.equals(before), `${pass.name} changed nothing`);
-    assert.deepEqual(results(after), results(original), pass.name);
-  }
+  allocateLocals(module);
+  const allocated = encode(module);
+  assert.ok(!allocated.equals(original), "the pass changed nothing");
+  assert.deepEqual(results(allocated), results(original));
 });

@@ -1,8 +1,7 @@
 // Builds and runs small WebAssembly modules for the tests of scripts/shrink. The assembler shares no code with
 // scripts/shrink/module.mjs, so that a bug in its encoder cannot affect both sides of a comparison.
-export const [I32, I64] = [0x7f, 0x7e];
-export const [UNREACHABLE, END, DROP] = [0x00, 0x0b, 0x1a];
-export const [ADD, SUBTRACT, MULTIPLY, DIVIDE, AND] = [0x6a, 0x6b, 0x6c, 0x6d, 0x71];
+const [I32, END] = [0x7f, 0x0b];
+export const [ADD, AND] = [0x6a, 0x71];
 
 function leb(value, isSigned = false) {
   const [byte, rest] = [value & 0x7f, value >> 7];
@@ -16,12 +15,10 @@ const string = (text) => list([...Buffer.from(text)]);
 
 export const constant = (value) => [0x41, leb(value, true)];
 export const get = (local) => [0x20, local];
-export const set = (local) => [0x21, local];
-export const tee = (local) => [0x22, local];
 /** Calls a function or an import by name. */
 export const call = (name) => [0x10, name];
 export const refFunc = (name) => [0xd2, name];
-/** Calls the table slot on top of the stack. Its function must have the default signature. */
+/** Calls the table slot on top of the stack. */
 export const CALL_INDIRECT = [0x11, 0, 0];
 
 /** Returns a seeded generator: `random(n)` is an integer below `n`. */
@@ -31,32 +28,26 @@ export function seeded(seed) {
 
 /**
  * Assembles a module with a name section, an exported table, and an exported memory that starts with 256 distinct bytes.
+ * It imports `log` from "host", with the signature (i32) -> i32.
  * @param {object} module
- * @param {Record<string, { code: unknown[], params?: number[], results?: number[], locals?: number[] }>} module.functions
- *   By name. The default signature is (i32, i32) -> i32. `code` is nested arrays of bytes, without the final `end`.
+ * @param {Record<string, { code: unknown[] }>} module.functions
+ *   By name. The signature is (i32, i32) -> i32. `code` is nested arrays of bytes, without the final `end`.
  * @param {string[]} module.exports
  * @param {string[]} [module.table]
- * @param {string[]} [module.imports] Functions of the module "host", with the signature (i32) -> i32.
  */
-export function assemble({ functions, exports, table = [], imports = ["log"] }) {
-  const names = [...imports, ...Object.keys(functions)];
+export function assemble({ functions, exports, table = [] }) {
+  const names = ["log", ...Object.keys(functions)];
   const index = (name) => leb(names.indexOf(name));
-  const types = new Map();
-  const typeOf = ({ params = [I32, I32], results = [I32] }) => {
-    const key = `${params}:${results}`;
-    if (!types.has(key)) types.set(key, [0x60, list(params), list(results)]);
-    return [...types.keys()].indexOf(key);
-  };
-  typeOf({});
-  const imported = imports.map((name) => [string("host"), string(name), 0, typeOf({ params: [I32] })]);
-  const declared = Object.values(functions).map(typeOf);
-  const bodies = Object.values(functions).map(({ locals = [], code }) => {
+  const types = [[I32, I32], [I32]].map((params) => [0x60, list(params), list([I32])]);
+  const imported = [[string("host"), string("log"), 0, 1]];
+  const declared = Object.values(functions).map(() => 0);
+  const bodies = Object.values(functions).map(({ code }) => {
     const resolved = flatten(code).map((byte) => (typeof byte === "string" ? index(byte) : byte));
-    return sized([list(locals.map((type) => [1, type])), resolved, END]);
+    return sized([list([]), resolved, END]);
   });
   const data = Array.from({ length: 256 }, (_, at) => (at * 37 + 1) % 256);
   const sections = [
-    [1, list([...types.values()])],
+    [1, list(types)],
     [2, list(imported)],
     [3, list(declared)],
     [4, list([[0x70, 0, leb(table.length)]])],
