@@ -78,16 +78,6 @@ impl Vector {
         fn shl_u32(self, by: u32) -> Self { Self(u32x4_shl(self.0, by)), self.lanes(self, 32, |lane, _| lane << by) }
         /// Shifts each `u32` right.
         fn shr_u32(self, by: u32) -> Self { Self(u32x4_shr(self.0, by)), self.lanes(self, 32, |lane, _| lane >> by) }
-        /// The wrapping sum of each pair of `u64`.
-        fn add_u64(self, other: Self) -> Self { Self(u64x2_add(self.0, other.0)), self.lanes(other, 64, |a, b| a + b) }
-        /// Multiplies the two halves of each `u64`.
-        fn multiply_halves(self) -> Self {
-            Self(u64x2_extmul_low_u32x4(
-                u32x4_shuffle::<0, 2, 0, 2>(self.0, self.0),
-                u32x4_shuffle::<1, 3, 1, 3>(self.0, self.0),
-            )),
-            self.lanes(self, 64, |lane, _| (lane >> 32) * (lane & 0xFFFF_FFFF))
-        }
         /// Its two `u64`.
         fn to_u64s(self) -> [u64; 2] {
             [u64x2_extract_lane::<0>(self.0), u64x2_extract_lane::<1>(self.0)],

@@ -1,7 +1,7 @@
 //! Buffers the edits of a sorted set in parts, and stores the members of one in memory as its first leaves.
 
 use super::{busy_edit_bytes, sorted_indexes};
-use crate::bytes::xxh3::{xxh3, xxh3_128};
+use crate::bytes::xxh3::xxh3_128;
 use crate::memory::{push_sparing, room_for};
 use crate::structures::listpack::Item;
 use crate::structures::parts::sorted::{self, Builder, Flusher, HASH_BITS, Record, Run, hash_of};
@@ -71,8 +71,7 @@ impl SortedSet {
         let mut previous = None;
         let mut is_repeated = false;
         self.visit_by_member(0, &mut |member, _| {
-            // The longer hash needs four bytes.
-            let hash = Some(if member.len() < 4 { [xxh3(member), 0] } else { xxh3_128(member) });
+            let hash = Some(xxh3_128(member));
             is_repeated = std::mem::replace(&mut previous, hash) == hash;
             !is_repeated
         })?;
