@@ -48,10 +48,8 @@ impl Engine {
             self.memory.part_backoff.count_part();
             let fits = [7 * UNIT, 4 * UNIT].into_iter().any(|bytes| self.fits_part(bytes, Self::provide_long_part))
                 || self.fits_part(5 * UNIT / 2, Self::provide_part)
-                || can_allocate_block(SHORTEST_PART)
-                || self.provide_part(SHORTEST_PART)
-                || can_allocate_block(4 * UNIT)
-                || self.provide(Need::default().piece(4 * UNIT), Eviction::TEMPORARY);
+                || self.ensure_block(SHORTEST_PART, Eviction::NONE)
+                || self.ensure_block(4 * UNIT, Eviction::TEMPORARY);
             if !fits {
                 // Without room for any part, the database could be neither saved nor replicated.
                 self.with_owners(|memory, owners| {
@@ -74,6 +72,11 @@ impl Engine {
             self.memory.part_backoff = PartBackoff::after_failure(bytes);
         }
         fits
+    }
+
+    /// Makes room for a block of this size, unless one can already be allocated. Returns whether it fits.
+    fn ensure_block(&mut self, bytes: usize, eviction: Eviction) -> bool {
+        can_allocate_block(bytes) || self.provide(Need::default().piece(bytes), eviction)
     }
 
     fn provide_part(&mut self, bytes: usize) -> bool {
