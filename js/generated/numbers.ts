@@ -209,4 +209,4 @@ export const TICK_END = -2;
 export const MANIFEST_NAME = "manifest";
 
 /** Its bytes in a store without data. */
-export const MANIFEST_BLANK = [12, 0, 0, 0, 85, 39, 153, 42, 163, 174, 136, 205, 77, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+export const MANIFEST_BLANK = [13, 0, 0, 0, 69, 126, 173, 157, 117, 171, 219, 57, 77, 6, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];

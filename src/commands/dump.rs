@@ -117,8 +117,7 @@ fn restore(ctx: &mut Context, args: Args) -> Handled {
     }
     let body = rdb::open(payload).ok_or(Fault::Text("ERR DUMP payload version or checksum are wrong"))?;
     let (version, before) = (rdb::version_of(payload), ctx.room.used());
-    // Replicas and earlier releases may not know a newer RDB version. Most values do not need it, so serialize them
-    // again.
+    // Replicas may not know a newer RDB version. Most values do not need it, so serialize them again.
     let is_rewritten = version > rdb::WRITTEN_FIELDS && ctx.keys.space().changes.record_effects;
     let is_copied = is_rewritten || ttl > 0 && !options.absolute;
     // The value is allocated first. This computes the memory that must remain afterwards, including for the effect.

@@ -31,15 +31,14 @@ pub(super) enum FrameError {
 
 /// Appends a blank header and starts the payload. Returns the offset for [`seal`].
 pub(super) fn begin(out: &mut Vec<u8>, kind: Kind) -> usize {
-    begin_versioned(out, kind, false, false)
-}
-
-/// Like [`begin`], for a frame that may use the additions for loading on demand, or have data of format 6.
-pub(super) fn begin_versioned(out: &mut Vec<u8>, kind: Kind, is_on_demand: bool, is_extended: bool) -> usize {
     let start = out.len();
     out.extend_from_slice(&[0; HEAD]);
-    let version = if is_on_demand { ON_DEMAND_VERSION } else { VERSION };
-    out.extend_from_slice(&[kind as u8, if is_extended { EXTENDED_VERSION } else { version }]);
+    let version = match kind {
+        Kind::Segment => VERSION,
+        Kind::Patch => ON_DEMAND_VERSION,
+        Kind::Manifest | Kind::Log => EXTENDED_VERSION,
+    };
+    out.extend_from_slice(&[kind as u8, version]);
     start
 }
 

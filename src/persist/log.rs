@@ -5,7 +5,6 @@
 //! never contains part of a unit. If the database loads on demand, units also carry notes, which describe the data
 //! without changing it (see `on_demand/note.rs`).
 
-use super::extended::is_extended_effect;
 use super::frame::{self, Kind};
 use crate::keyspace::{Disk, EffectReader, Ledger, Words};
 use crate::memory::{buffer_growth, grow_buffer, room_for};
@@ -33,8 +32,6 @@ pub struct LogBuffer {
     open: Option<Open>,
     /// Encoded notes for the end of the current or the next unit. `None` unless the database loads on demand.
     notes: Option<Vec<u8>>,
-    /// One of the effects needs format 6.
-    is_extended: bool,
     /// The store of `maxstorage`, whose ledger every frame records.
     pub(super) disk: Option<Rc<Disk>>,
 }
@@ -55,7 +52,7 @@ impl LogBuffer {
         LogBuffer { last, ..LogBuffer::default() }
     }
 
-    /// Makes the buffer write format 5, in which each unit has notes about its changes.
+    /// Sets whether each unit has notes about its changes.
     pub(super) fn with_notes(self, has_notes: bool) -> Self {
         LogBuffer { notes: has_notes.then(Vec::new), ..self }
     }
@@ -157,14 +154,10 @@ impl LogBuffer {
         let is_copied = copy.is_some();
         let mut out = copy.unwrap_or_else(|| Vec::with_capacity(HEAD));
         let ledger = self.disk.as_ref().and_then(|disk| disk.ledger.get());
-        let is_extended = self.is_extended || ledger.is_some();
-        let start = frame::begin_versioned(&mut out, Kind::Log, self.notes.is_some(), is_extended);
+        let start = frame::begin(&mut out, Kind::Log);
         frame::put(&mut out, &(epoch, self.last + 1 - self.count - dropped, (memory >> 10) as u32));
-        if is_extended {
-            out.push(self.notes.is_some().into());
-        }
+        out.push(self.notes.is_some().into());
         frame::put_ledger(&mut out, start, ledger);
-        self.is_extended &= open.is_some();
         if is_copied {
             out.extend_from_slice(&self.units);
             // The next command will want the buffer.
@@ -211,7 +204,6 @@ impl EffectReader for LogBuffer {
         frame::put_number(&mut self.units, words.len() as u64);
         frame::put_number(&mut self.units, db as u64);
         (0..words.len()).for_each(|at| frame::put_bytes(&mut self.units, words.at(at)));
-        self.is_extended |= is_extended_effect(words.len(), |at| words.at(at));
         self.count += 1;
         self.last += 1;
         if self.notes.as_ref().is_some_and(|notes| notes.len() > MAX_WAITING_NOTES) {

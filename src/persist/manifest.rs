@@ -13,11 +13,14 @@ use std::rc::Rc;
 /// A manifest that names more parts of a patch object is invalid.
 const MAX_PATCH_PARTS: u64 = 99_999;
 
+/// The flag of a chunk that may hold data of format 6, which any chunk may.
+const CHUNK_FLAG: u8 = 1;
+
 /// The first byte of [`Manifest::largest_stored`], which no state of the eviction policy has.
 const LARGEST_STORED: u8 = 0xFF;
 
-/// Its size in a manifest: a text of seven bytes and one of a single byte, each with its length.
-const LARGEST_STORED_BYTES: usize = 10;
+/// Its size in a manifest: seven bytes and their length.
+const LARGEST_STORED_BYTES: usize = 8;
 
 /// A range of keyspace segments that is stored as one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,9 +41,6 @@ pub(super) struct Chunk {
     /// The length of its range in the patch object.
     #[serde(skip)]
     pub patch: u64,
-    /// It or its patch needs format 6.
-    #[serde(skip)]
-    pub is_extended: bool,
 }
 
 impl Chunk {
@@ -109,11 +109,11 @@ pub(super) struct Manifest {
     #[serde(skip)]
     pub position: Option<Vec<u8>>,
     /// The state of the eviction policy, only while the manifest is written or read. It is stored before the position, and
-    /// starts with two zero bytes. Releases without it take it for a position, so another always follows, if only an empty one.
+    /// starts with two zero bytes.
     #[serde(skip)]
     pub policy: Vec<u8>,
     /// The memory for reading the largest stored value, whose key may stay in an unloaded chunk. It is stored like a state of
-    /// the policy, ahead of that and with a version that releases without it ignore.
+    /// the policy, ahead of that and with [`LARGEST_STORED`] as its version.
     #[serde(skip)]
     pub largest_stored: u32,
     /// The totals of the stored values, if the snapshot may refer to any.
@@ -177,20 +177,14 @@ impl Manifest {
     pub(super) fn write(&self, limit: usize) -> Option<Vec<(String, Vec<u8>)>> {
         let framed = |root: &Root| {
             let mut out = Vec::new();
-            let has_patches = self.chunks.iter().any(|chunk| chunk.patch > 0);
-            let is_extended = self.ledger.is_some() || self.chunks.iter().any(|chunk| chunk.is_extended);
-            let start = frame::begin_versioned(&mut out, Kind::Manifest, has_patches, is_extended);
+            let start = frame::begin(&mut out, Kind::Manifest);
             frame::put(&mut out, root);
             if let Root::Whole(_) = root {
                 frame::put(&mut out, &self.memory);
                 self.chunks.iter().for_each(|chunk| frame::put(&mut out, &chunk.summary));
-                if has_patches || is_extended {
-                    frame::put(&mut out, &self.patch_part);
-                    self.chunks.iter().for_each(|chunk| frame::put(&mut out, &chunk.patch));
-                }
-                if is_extended {
-                    out.extend(self.chunks.iter().map(|chunk| u8::from(chunk.is_extended)));
-                }
+                frame::put(&mut out, &self.patch_part);
+                self.chunks.iter().for_each(|chunk| frame::put(&mut out, &chunk.patch));
+                out.resize(out.len() + self.chunks.len(), CHUNK_FLAG);
                 frame::put_ledger(&mut out, start, self.ledger);
                 if self.has_pages() {
                     let tables = self.page_tables.as_ref()?;
@@ -207,11 +201,9 @@ impl Manifest {
                 if crate::keyspace::STORES_VALUES && self.largest_stored > 0 {
                     let [a, b, c, d] = self.largest_stored.to_le_bytes();
                     frame::put_bytes(&mut out, &[0, 0, LARGEST_STORED, a, b, c, d]);
-                    frame::put_bytes(&mut out, b"\0");
                 }
                 if !self.policy.is_empty() {
                     frame::put_bytes(&mut out, &[b"\0\0", &self.policy[..]].concat());
-                    frame::put_bytes(&mut out, b"\0");
                 }
                 self.position.iter().for_each(|position| frame::put_bytes(&mut out, &[b"\0", &position[..]].concat()));
             }
@@ -254,9 +246,8 @@ impl Manifest {
                 }
             }
             if version >= super::EXTENDED_VERSION {
-                for chunk in &mut manifest.chunks {
-                    chunk.is_extended = frame::take::<u32>(&mut body).ok_or(FrameError::Corrupt)? != 0;
-                }
+                // Skips each chunk's flag.
+                body = body.get(manifest.chunks.len()..).ok_or(FrameError::Corrupt)?;
             }
             manifest.ledger = frame::take_ledger(&mut body, version).ok_or(FrameError::Corrupt)?;
             if manifest.has_pages() {
@@ -268,6 +259,7 @@ impl Manifest {
         while !body.is_empty() {
             let text: &[u8] = frame::take(&mut body).ok_or(FrameError::Corrupt)?;
             match text.strip_prefix(b"\0") {
+                // Up to 0.4.0, an empty position follows each hint.
                 Some([]) => {}
                 Some(&[0, LARGEST_STORED, a, b, c, d]) => largest_stored = u32::from_le_bytes([a, b, c, d]),
                 Some([0, state @ ..]) => policy = state.to_vec(),

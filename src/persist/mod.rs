@@ -24,9 +24,9 @@
 //! ```text
 //! frame:    length u32 LE | CRC64 of the payload, u64 LE | payload
 //! payload:  kind u8 | format version u8 | body, in postcard unless noted
-//!   M  manifest | memory in use | summary of each chunk | patch sizes | function library, ... | hints | 0 and the replication position
+//!   M  manifest | memory in use | summary of each chunk | patch sizes | flag of each chunk | function library, ... | hints | 0 and the replication position
 //!   S  database, segment, continues | key, expiry, access | type u8 and value as in RDB | key, ...
-//!   L  epoch, number of the first effect, KiB of memory in use | time since the last unit | argc, database, words | ... | 0 | ...
+//!   L  epoch, number of the first effect, KiB of memory in use, has notes | time since the last unit | argc, database, words | ... | 0 | ...
 //!   P  time | argc, database, words | 0 | ...
 //! ```
 //!
@@ -34,17 +34,18 @@
 //! needs. The last value of a frame may be cut at any byte. Its rest then follows in frames with `continues` set, which
 //! contain nothing else.
 //!
+//! S frames are written in format 4, and P frames in format 5, which are their latest. M and L frames are written in format
+//! 6, or in a later one if the store has the data of `maxstorage` that it describes. The slim engine reads formats up to 6.
+//!
 //! Formats 1 to 3 have no memory statistics and no summaries. They store each segment in one S frame, with its number
 //! of keys in place of `continues`. Function libraries were added in format 2, and the replication position in format
 //! 3.
 //!
-//! Format 5 is written only by a database that loads on demand, see [`OnDemand`]. It adds the P frames, [`Note`]s among
-//! the effects of L frames, and the patch sizes: that of a part, and that of each chunk's patch.
+//! Format 5 adds loading on demand, see [`OnDemand`]: the P frames, [`Note`]s among the effects of every L frame, and the
+//! patch sizes, which are that of a part and that of each chunk's patch.
 //!
-//! Format 6 is written only where `extended.rs` finds data that earlier releases cannot read. Its L frames say after
-//! the memory in use whether they have notes. Its M frames always have the patch sizes, and then a flag for each chunk
-//! that holds such data, in itself or in its patch. S and P frames keep their formats, because the manifest guards
-//! them.
+//! Format 6 adds JSON documents and the stream features of Redis 8. Its L frames say whether they have notes. Its M frames
+//! have a byte for each chunk, 1 if the chunk or its patch may hold such data. It is always written as 1, and ignored when read.
 //!
 //! Format 7 is written only while `maxstorage` has values in the store (see `keyspace::stored`). Its M and L frames are those
 //! of format 6, with the `Ledger` after the chunks' flags and after the flag for notes. In S frames and in the payload of a
@@ -53,15 +54,13 @@
 //! Format 8 is written once `maxstorage` has moved keys into pages (see `keyspace::pages`). Its M frames have the encoded page
 //! tables after the `Ledger`, and its L frames have changes to them as the effect PAGETABLES.
 //!
-//! The hints of an M frame are the size of the largest stored value and the state of the eviction policy. A release that does
-//! not know a hint skips it, and loses no data.
+//! The hints of an M frame are the size of the largest stored value and the state of the eviction policy.
 //!
 //! Snapshots are incremental: the next manifest refers again to each chunk whose segments have not changed. A log frame
 //! carries the number of its first effect, so recovery detects a gap, and applies a frame once even if it was written
 //! twice. It also carries an epoch, which changes whenever the log starts over, so frames of an earlier log are
 //! ignored.
 
-mod extended;
 mod frame;
 mod log;
 mod manifest;
@@ -112,13 +111,13 @@ pub const LOGS: &str = "log/";
 /// the IndexedDB adapter reads ahead in the order of names.
 const RESERVE: &str = "ballast/";
 
-/// The format that is written. Version 255 is reserved: `js/deno/layout.ts` uses it to lock out single owners.
+/// The format in which S frames are written. Version 255 is reserved: `js/deno/layout.ts` uses it to lock out single owners.
 const VERSION: u8 = 4;
 
-/// The format of the frames that only a database that loads on demand writes.
+/// The format that added loading on demand, in which P frames are written.
 const ON_DEMAND_VERSION: u8 = 5;
 
-/// The format of the manifests and log frames that have data of `extended.rs`.
+/// The format in which manifests and log frames are written, unless `maxstorage` needs a later one.
 const EXTENDED_VERSION: u8 = 6;
 
 /// The format of the manifests and log frames of a store that has values outside its snapshot and log.

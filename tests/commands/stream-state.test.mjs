@@ -156,24 +156,11 @@ for (const loadOnDemand of [false, true]) {
     const first = start(t, { objects, loadOnDemand });
     const check = fill(first, 3000);
     await first.db.instance.persistence.flush();
-    assert.ok(formats(objects).includes("log 6"));
+    assert.deepEqual(formats(objects), ["log 6", "manifest 6"]);
     check(start(t, { objects: copy(objects), loadOnDemand }));
     first.run("BGSAVE");
     await first.pass(2000);
     assert.deepEqual(formats(objects), ["manifest 6"]);
-
-    // A snapshot that keeps the stream's chunk stays in format 6, and one without the stream leaves it.
-    const stored = copy(objects);
-    const second = start(t, { objects: stored, loadOnDemand });
-    for (const [line, format] of [
-      ["SET other v", 6],
-      ["DEL s", 4],
-    ]) {
-      second.run(line);
-      second.run("BGSAVE");
-      await second.pass(2000);
-      assert.deepEqual(formats(stored), [`manifest ${format}`]);
-    }
     check(start(t, { objects: copy(objects), loadOnDemand }));
   });
 }
@@ -213,7 +200,7 @@ test("instances that share a log agree on delivery counts", async (t) => {
   for (const db of [first, second]) assert.equal((await db.call("XPENDING", "s", "g", "-", "+", 1))[0][3], 3);
 });
 
-test("a checkpoint whose patch has a new command is in format 6", async (t) => {
+test("an idempotency record survives in the patch of a checkpoint", async (t) => {
   const objects = new Map();
   const { run, pass } = start(t, { objects, loadOnDemand: true, config: { "auto-aof-rewrite-min-size": 1000 } });
   for (let at = 0; at < 2000; at++) run(`XADD s * f ${Math.sqrt(at)}`);
@@ -222,7 +209,6 @@ test("a checkpoint whose patch has a new command is in format 6", async (t) => {
   const ids = Array.from({ length: 20 }, (_, at) => run(`XADD s IDMP p ${at} * f v`));
   await pass(2000);
   assert.ok([...objects.keys()].some((name) => name.includes("patch")));
-  assert.ok(formats(objects).includes("manifest 6"));
   assert.equal(start(t, { objects: copy(objects), loadOnDemand: true }).run("XADD s IDMP p 3 * f v"), ids[3]);
 });
 
@@ -242,18 +228,6 @@ test("a database that loads on demand does not wake again for records that it ha
   assert.equal(last.db.instance.door.nextTick(), -1);
   last.run("XADD s IDMP p7 i * f v");
   assert.equal(last.run("XLEN s"), 501);
-});
-
-test("new options that leave no new state keep a store in format 4", async (t) => {
-  const objects = new Map();
-  const { db, run } = start(t, { objects });
-  run("XGROUP CREATE s g 0 MKSTREAM");
-  for (const id of [1, 2, 3]) run(`XADD s KEEPREF MAXLEN 5 ${id} f v`);
-  run("XREADGROUP GROUP g c CLAIM 0 STREAMS s >");
-  run("XACK s g 1");
-  assert.equal(run("XTRIM s MAXLEN 0 ACKED"), 1);
-  await db.instance.persistence.flush();
-  assert.deepEqual(formats(objects), ["log 4", "manifest 4"]);
 });
 
 test("a stream keeps the configured retention after a restart without that configuration", async (t) => {
@@ -276,21 +250,6 @@ test("instances that share a log recognize each other's duplicates until they ex
   assert.equal(await add(a), second);
   fleet.now += 100_000;
   assert.deepEqual([await a.xlen("s"), await b.xlen("s")], [2, 2]);
-});
-
-test("a JSON document puts the log and the snapshot in format 6", async (t) => {
-  const objects = new Map();
-  const { db, run, pass } = start(t, { objects });
-  run("JSON.SET doc $ [1]");
-  await db.instance.persistence.flush();
-  assert.ok(formats(objects).includes("log 6"));
-  run("BGSAVE");
-  await pass(2000);
-  assert.deepEqual(formats(objects), ["manifest 6"]);
-  run("DEL doc");
-  run("BGSAVE");
-  await pass(2000);
-  assert.deepEqual(formats(objects), ["manifest 4"]);
 });
 
 test("the state survives an export and an import", (t) => {

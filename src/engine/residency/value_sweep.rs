@@ -84,7 +84,7 @@ impl Engine {
                     self.persist.log_ledger(now);
                 }
                 if self.keyspace.stored.ledger().is_none() {
-                    // This snapshot has the earlier format.
+                    // This snapshot has no ledger, so the slim engine and any storage can open it.
                     self.persist.snapshots.queued = Some(reason);
                 }
             })

@@ -440,7 +440,7 @@ impl Keyspace {
             (ledger.orphaned, ledger.needs_sweep) = (ledger.orphaned.saturating_sub(before.orphaned), false)
         });
         if stored.limit == 0 && before.live == 0 && before.last_id == stored.last_id {
-            // Neither the snapshot nor the log after it has a reference, so the store can return to an earlier format.
+            // Neither the snapshot nor the log after it has a reference, so the store no longer needs a ledger.
             stored.reset();
         }
         Ok(true)

@@ -280,7 +280,6 @@ impl OnDemand {
             let Some(index) = self.chunk_at(chunk.from as usize) else { continue };
             let new = if journal[index] > 0 { journal[index] + FRAME_OVERHEAD } else { 0 };
             (chunk.summary, chunk.patch) = (self.chunks[index].summary, chunk.patch + new);
-            chunk.is_extended |= new > 0 && self.journal.is_extended;
             carried.push(Carried { positions: chunk.from..chunk.to, old: self.patch_range(index), new });
         }
         next.patch_part = PATCH_PART.min(max_object) as u32;

@@ -7,7 +7,6 @@
 
 use crate::keyspace::SEGMENTS;
 use crate::memory::{RESERVE, leaving};
-use crate::persist::extended::is_extended_effect;
 use crate::persist::frame;
 use std::ops::Range;
 
@@ -23,8 +22,6 @@ pub struct Journal {
     /// Each record's segment position, and its end in `bytes`.
     records: Vec<(u32, u32)>,
     max_bytes: usize,
-    /// Some record may need format 6.
-    pub(in crate::persist) is_extended: bool,
 }
 
 impl Journal {
@@ -34,7 +31,6 @@ impl Journal {
             records: Vec::new(),
             // With its header, it stays below the size from which compaction treats a block as immovable.
             max_bytes: MAX_BYTES.min((memory_limit / 16).saturating_sub(64)),
-            is_extended: false,
         }
     }
 
@@ -70,7 +66,6 @@ impl Journal {
         frame::put_number(&mut self.bytes, (position / SEGMENTS) as u64);
         words.iter().for_each(|word| frame::put_bytes(&mut self.bytes, word));
         self.bytes.push(0);
-        self.is_extended |= is_extended_effect(words.len(), |at| words[at]);
         self.records.push((position as u32, self.bytes.len() as u32));
     }
 
@@ -94,7 +89,6 @@ impl Journal {
         self.bytes.drain(..dropped as usize);
         self.records.drain(..count);
         self.records.iter_mut().for_each(|(_, end)| *end -= dropped);
-        self.is_extended &= !self.records.is_empty();
         self.bytes.shrink_to_fit();
         self.records.shrink_to_fit();
     }

@@ -33,7 +33,7 @@ pub enum Note<'a> {
         /// Its LRU or LFU field.
         access: u32,
     },
-    /// The state of the eviction policy has changed. It is stored after [`NO_EFFECT`], where earlier releases ignore it.
+    /// The state of the eviction policy has changed. It is stored as [`NO_EFFECT`], followed by the state.
     #[serde(skip)]
     Policy(&'a [u8]),
 }

@@ -108,7 +108,7 @@ impl PatchWriter {
                 continue;
             }
             if carried.new > 0 {
-                frame::begin_versioned(buffer, Kind::Patch, true, false);
+                frame::begin(buffer, Kind::Patch);
                 let records = state.journal.select(self.records, carried.positions.clone());
                 records.for_each(|record| buffer.extend_from_slice(record));
                 frame::seal(buffer, held);

@@ -7,7 +7,6 @@
 use super::Object;
 use crate::keyspace::{Cut, Entry, Keyspace, REFERENCE_BYTES, SEGMENTS, Summary};
 use crate::memory::{leaving, reserve_urgently};
-use crate::persist::extended::is_extended_type;
 use crate::persist::frame::{self, Kind};
 use crate::persist::manifest::{Chunk, chunk_name, part_name, part_names};
 use crate::rdb::{Piece, SegmentCursor, Writer, dump_in_pieces, types};
@@ -63,8 +62,6 @@ pub(super) struct ChunkWriter {
     bytes: u64,
     summary: Summary,
     parts: u32,
-    /// One of its values needs format 6.
-    is_extended: bool,
     /// The current part, and the most bytes it may have.
     part: Vec<u8>,
     part_limit: usize,
@@ -97,7 +94,7 @@ impl ChunkWriter {
 
     /// Adds the next frame of a segment. Returns `None` if a frame was lost for lack of memory.
     pub(super) fn write_frame(&mut self, space: &Keyspace, position: usize, done: &mut Vec<Object>) -> Option<Piece> {
-        let ChunkWriter { writer, cursor, summary, is_extended, .. } = self;
+        let ChunkWriter { writer, cursor, summary, .. } = self;
         writer.keeps_parts = true;
         writer.buffer().clear();
         frame::begin(writer.buffer(), Kind::Segment);
@@ -111,7 +108,6 @@ impl ChunkWriter {
                 Some(_) => writer.byte(types::STORED),
                 None => writer.kind(entry.value()),
             }
-            *is_extended |= writer.bytes().last().is_some_and(|&kind| is_extended_type(kind));
             summary.add_entry(entry);
         });
         if writer.bytes().len() > empty {
@@ -182,7 +178,6 @@ impl ChunkWriter {
             parts: std::mem::take(&mut self.parts),
             summary: Some(std::mem::take(&mut self.summary)),
             patch: 0,
-            is_extended: std::mem::take(&mut self.is_extended),
         }
     }
 

@@ -446,7 +446,7 @@ impl FileReader {
             return true;
         };
         let (db, key) = (self.db, self.last_string.bytes());
-        // Replicas and earlier releases may not know the types of later versions, which most values do not need.
+        // Replicas may not know the types of later versions, which most values do not need.
         let is_late = self.payload[0] > types::STREAM_LISTPACKS_3 && self.report.version > 12;
         let rewritten = (is_late && space.changes.record_effects && !self.is_large).then(|| dump(value.view()));
         let mut keys = space.keys(db);

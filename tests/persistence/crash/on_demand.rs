@@ -110,7 +110,7 @@ fn run(seed: u64, coverage: &mut Coverage) {
         let first_expiry = state(&probe).iter().map(|&(_, at)| at).min().unwrap_or(i64::MAX);
         assert!(earliest.unwrap_or(i64::MAX) <= first_expiry, "{context}");
 
-        // Now and then the store is opened without loading on demand, which continues it in format 4.
+        // Now and then the store is opened without loading on demand, which continues its log without notes.
         let mut engine = open(&disk, &config, now, rng.below(8) > 0);
         let (session, model_session) = (engine.open(true), model.open(true));
         let (mut states, mut acknowledged) = (vec![state(&model)], 0);
