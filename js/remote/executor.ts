@@ -121,7 +121,7 @@ class InvalidatingExecutor implements Backend {
   }
 }
 
-/** For compatibility with earlier releases, a single command returns a map as an ordinary object. */
+/** A single command returns a map as an ordinary object, with a prototype. */
 const plain = (reply: Reply): Reply =>
   typeof reply === "object" && reply !== null && !(reply instanceof Uint8Array) && hasMap(reply)
     ? plainCopy(reply)

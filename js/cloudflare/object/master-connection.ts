@@ -154,11 +154,10 @@ export class MasterConnection implements Connection {
 
   async #pause(): Promise<void> {
     while (this.#large?.pausesConnection) {
-      let cancelTimer!: () => void;
-      await new Promise<void>((wake) => {
-        this.#wake = wake;
-        cancelTimer = realTimer(wake, PAUSED_ACTIVITY_MS);
-      });
+      const { promise: woken, resolve: wake } = Promise.withResolvers<void>();
+      this.#wake = wake;
+      const cancelTimer = realTimer(wake, PAUSED_ACTIVITY_MS);
+      await woken;
       cancelTimer();
       this.#events.active();
     }
