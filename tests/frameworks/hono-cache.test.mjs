@@ -489,6 +489,17 @@ test("a response whose tags are known only after the handler is not stored", asy
   assert.deepEqual(storedKeys(), []);
 });
 
+test("tags and keyGenerator read the parameters of the middleware's own route", async () => {
+  let runs = 0;
+  const idOf = (c) => `post ${c.req.param("id")}`;
+  const app = new Hono()
+    .use("/posts/:id", cache(db, { tags: (c) => [idOf(c)], keyGenerator: idOf }))
+    .all("/posts/:slug", (c) => c.text(String(++runs)));
+  const texts = [];
+  for (const method of ["GET", "GET", "POST", "GET"]) texts.push(await textOf(app, "/posts/1", {}, { method }));
+  assert.deepEqual(texts, ["1", "1", "2", "3"]);
+});
+
 test("a request that stores nothing does not keep others from storing", async () => {
   const app = counting();
   assert.deepEqual(

@@ -14,7 +14,7 @@ import { clientSource } from "./database.js";
 import { endToEnd, freshnessLifetime, hasDirective, initialAge, listOf } from "./http-caching.js";
 import { personalHeader } from "./personal-headers.js";
 import { mayKnowCookies, rawRequest, watchRequest } from "./request-watch.js";
-import { fingerprintOfHandlers } from "./routes.js";
+import { fingerprintOfHandlers, rememberRoute } from "./routes.js";
 import { encodeBody, responseFrom, type StoredResponse } from "./stored-response.js";
 
 /** Options of {@link cache}. */
@@ -84,8 +84,8 @@ interface Miss {
   outer: Headers;
   /** The fingerprint of the code that produces the response. */
   handlers: string;
-  /** The tags whose invalidation keeps the response out of the cache. */
-  tags: readonly string[];
+  /** Whether the `tags` function now returns a tag that the response would not get. */
+  hasNewTags(): boolean;
   /** The name of a request header that may identify the visitor. */
   personal: string | undefined;
   /** Stores the response, or says why the request does not allow that. */
@@ -221,7 +221,9 @@ class ResponseCache {
     const personal = personalHeader(c, this.#vary);
     const handlers = fingerprintOfHandlers(c);
     const tags = this.#tagsOf(c);
-    const miss = (write: Miss["write"]): Miss => ({ key, outer, handlers, tags, personal, write });
+    const onOwnRoute = rememberRoute(c);
+    const hasNewTags = () => onOwnRoute(() => this.#tagsOf(c)).some((tag) => !tags.includes(tag));
+    const miss = (write: Miss["write"]): Miss => ({ key, outer, handlers, hasNewTags, personal, write });
     if (usesSession(c)) return miss("session used");
     const precondition = HANDLER_HEADERS.find((name) => request.has(name));
     if (precondition) return miss(`request header ${precondition}`);
@@ -244,7 +246,7 @@ class ResponseCache {
 
   /** Starts to store the handler's response, or returns the reason not to. */
   async #offer(c: Context, miss: Miss, requestedAt: number): Promise<string | undefined> {
-    const { key, outer, handlers, tags, personal, write } = miss;
+    const { key, outer, handlers, personal, write } = miss;
     const receivedAt = Date.now();
     const headers = new Headers(c.res.headers);
     const isPublic = handlerSaysPublic(c, outer);
@@ -257,7 +259,7 @@ class ResponseCache {
     const obstacle = this.#obstacleIn(c.res.status, headers) ?? (await this.#applyCacheControl(c, headers));
     if (obstacle) return obstacle;
     if (typeof write === "string") return write;
-    if (this.#tagsOf(c).some((tag) => !tags.includes(tag))) return "tags changed while the handler ran";
+    if (miss.hasNewTags()) return "tags changed while the handler ran";
 
     const at = receivedAt - initialAge(headers, requestedAt, receivedAt);
     const lifetime = freshnessLifetime(headers, receivedAt);
@@ -277,11 +279,13 @@ class ResponseCache {
   /** Handles a request with an unsafe method. If it succeeds, RFC 9111 requires that its URL is invalidated. */
   async change(c: Context, next: () => Promise<void>): Promise<void> {
     const usedStreamHelper = watchStreamHelpers(c);
+    const onOwnRoute = rememberRoute(c);
+    const invalidate = () => onOwnRoute(() => this.#invalidate(c));
     await next();
     if (!c.finalized || c.res.status >= 400) return;
-    await this.#invalidate(c);
+    await invalidate();
     // A stream's callback may make its change only now.
-    if (usedStreamHelper()) beforeBodyEnds(c, () => this.#invalidate(c));
+    if (usedStreamHelper()) beforeBodyEnds(c, invalidate);
   }
 
   async #invalidate(c: Context): Promise<void> {
@@ -327,7 +331,7 @@ class ResponseCache {
     const { tags: option } = this.#options;
     const tags = (typeof option === "function" ? option(c) : option) ?? [];
     checkEntryOptions({ tags });
-    return tags;
+    return [...tags];
   }
 
   /** The variants of a resource share a tag, so that they can be invalidated together. */

@@ -36,3 +36,20 @@ export function fingerprintOfHandlers(c: Context): string {
     })
     .join();
 }
+
+/**
+ * After `next()`, `c.req.param()` reads the parameters of the last handler's route. The returned function runs the
+ * synchronous part of an action with those of the running middleware again.
+ */
+export function rememberRoute({ req }: Context): <T>(action: () => T) => T {
+  const own = req.routeIndex;
+  return (action) => {
+    const last = req.routeIndex;
+    req.routeIndex = own;
+    try {
+      return action();
+    } finally {
+      req.routeIndex = last;
+    }
+  };
+}
