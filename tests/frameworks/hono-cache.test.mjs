@@ -9,6 +9,7 @@ import { Hono } from "hono";
 import { compress } from "hono/compress";
 import { cors } from "hono/cors";
 import { etag } from "hono/etag";
+import { mount } from "hono/mount";
 import { requestId } from "hono/request-id";
 import { jsx } from "hono/jsx";
 import { renderToReadableStream } from "hono/jsx/streaming";
@@ -154,6 +155,16 @@ test("applications that see the same URL do not get each other's pages", async (
   const texts = [];
   for (const app of [blog, shop, blog]) texts.push(await textOf(app, "/"));
   assert.deepEqual(texts, ["blog", "shop", "blog"]);
+});
+
+test("applications from one function do not get each other's pages, also if they are created for each request", async () => {
+  const appFor = (name) => new Hono().use(cache(db)).get("/", (c) => c.text(name));
+  const site = () =>
+    new Hono().all("/staff/*", mount(appFor("staff").fetch)).all("/open/*", mount(appFor("open").fetch));
+  const texts = [];
+  for (const path of ["/staff/", "/open/", "/staff/"]) texts.push(await textOf(site(), path));
+  assert.deepEqual(texts, ["staff", "open", "staff"]);
+  assert.equal((await send(site(), "/staff/")).headers["cache-status"], "Cachelet; hit");
 });
 
 test("responses of the streaming helpers are not stored, because they hide errors", async (t) => {

@@ -4,6 +4,7 @@ import { after, beforeEach, test } from "node:test";
 import { open } from "cachelet";
 import { cache, session } from "cachelet/hono";
 import { Hono } from "hono";
+import { mount } from "hono/mount";
 import { requestId } from "hono/request-id";
 import { NONCE, secureHeaders } from "hono/secure-headers";
 import { createGate, send } from "./hono-requests.mjs";
@@ -211,6 +212,15 @@ test("an inner application shares no page with the session of an outer one", asy
     const cookie = await signIn();
     assert.equal(await textsOf(app, { cookie }, {}, { cookie }), "ada guest ada");
   }
+});
+
+test("a mounted application does not give the guests' page to the user of an outer session", async () => {
+  const inner = new Hono().use(cache(db)).get("/", (c) => c.text(c.env.user ?? "guest"));
+  const optionHandler = (c) => [{ user: c.var.session.get("user") }, c.executionCtx];
+  const app = new Hono().use(session(db)).all("/*", mount(inner.fetch, { optionHandler }));
+  const cookie = await signIn();
+  assert.equal(await textsOf(app, { cookie }, {}, { cookie }, {}), "ada guest ada guest");
+  assert.equal(await statusOf(inner, "/", { cookie }), HIT);
 });
 
 test("a page with a CSP nonce is not stored", async () => {

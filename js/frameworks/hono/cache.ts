@@ -9,6 +9,8 @@ import { Cache } from "../../cache/index.js";
 import { checkEntryOptions } from "../../cache/options.js";
 import { checkOptions, type OptionNames, type Size, toBytes, warnOnce } from "../../errors/options.js";
 import { beforeBodyEnds, copyBody, isStreaming, watchStreamHelpers } from "./body.js";
+import { numberCall, restartNumbering } from "./cache-calls.js";
+import { callerOf } from "./caller.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
 import { endToEnd, freshnessLifetime, hasDirective, initialAge, listOf } from "./http-caching.js";
@@ -167,12 +169,14 @@ class ResponseCache {
   readonly #vary: readonly string[];
   /** With the expected tags, a lookup takes one round trip. */
   readonly #storeOf: (c: Context, tags?: readonly string[]) => Cache;
+  readonly #callNumber: number;
   #hasWarned = false;
 
-  constructor(db: Database, options: ResponseCacheOptions) {
+  constructor(db: Database, options: ResponseCacheOptions, callNumber: number) {
     const { ttl = "1m", maxBytes = 1 << 20, prefix = "hono:cache:" } = options;
     if (typeof options.tags !== "function") checkEntryOptions({ tags: options.tags ?? [] });
     this.#options = options;
+    this.#callNumber = callNumber;
     this.#ttl = milliseconds(ttl, "ttl");
     this.#maxBytes = toBytes("maxBytes", maxBytes);
     this.#vary = listOf(options.vary);
@@ -219,7 +223,7 @@ class ResponseCache {
     // Reading c.res instead would make Hono prefer these headers to the handler's.
     const outer = c.newResponse(null, { status: 200 }).headers;
     const personal = personalHeader(c, this.#vary);
-    const handlers = fingerprintOfHandlers(c);
+    const handlers = `${this.#callNumber} ${fingerprintOfHandlers(c)}`;
     const tags = this.#tagsOf(c);
     const onOwnRoute = rememberRoute(c);
     const hasNewTags = () => onOwnRoute(() => this.#tagsOf(c)).some((tag) => !tags.includes(tag));
@@ -411,9 +415,10 @@ class ResponseCache {
  */
 export function cache(db: Database, options: ResponseCacheOptions = {}): MiddlewareHandler {
   checkOptions("cache", options, CACHE_OPTIONS);
-  const responses = new ResponseCache(db, options);
+  const responses = new ResponseCache(db, options, numberCall(callerOf(cache)));
 
   return async function cache(c, next) {
+    restartNumbering();
     const { method } = c.req;
     if (method === "GET" || method === "HEAD") return responses.serve(c, next);
     return SAFE_METHODS.includes(method) ? next() : responses.change(c, next);

@@ -20,6 +20,8 @@ export interface RequestWatch {
   readonly request: Context["req"];
   /** The `c.env` from before the watch began. */
   readonly env: unknown;
+  /** The IDs of the open sessions, each with whether it counts as taken. */
+  readonly sessionIds: Map<string, boolean>;
   /** Whether the application may have read the `Cookie` header, other than through `c.req.raw`. */
   hasRevealedCookies: boolean;
 }

@@ -3,7 +3,7 @@
 // harmless headers: `CF-Access-Jwt-Assertion` with `CF-Ray`, and `X-Forwarded-User` with `X-Forwarded-For`.
 import type { Context } from "hono";
 import { stateOf } from "./context.js";
-import { mayKnowCookies, rawRequest } from "./request-watch.js";
+import { isSessionTaken, mayKnowCookies, rawRequest } from "./request-watch.js";
 import { cookiesIn, hasIdForm, isOwnId } from "./session-id.js";
 
 /** The headers that clients and proxies add to the requests of every visitor, by their source. */
@@ -57,7 +57,8 @@ const IMPERSONAL = new Set(Object.values(SENT_FOR_EVERYONE).flatMap((names) => n
 /** Cachelet's sessions report their use, so a request with only their cookies may receive the response of a guest. */
 function hasOnlySessions(c: Context, header: string): boolean {
   const isOpen = (name: string) => stateOf(c).sessions.some(({ cookie }) => cookie === name);
-  return cookiesIn(header).every(([name, value]) => isOwnId(value) || (isOpen(name) && hasIdForm(value)));
+  const isSession = (name: string, value: string) => isOwnId(value) || (isOpen(name) && hasIdForm(value));
+  return cookiesIn(header).every(([name, value]) => isSession(name, value) && !isSessionTaken(value));
 }
 
 /** Returns the name of a request header that may identify the visitor, and that `vary` does not put in the key. */

@@ -32,13 +32,6 @@ let registration: { readonly places: Map<string, string>; readonly counts: Map<s
 const users = /* @__PURE__ */ new ReplyStore<StoredEntry & { readonly call: Call }>();
 const USER_LIMITS = { maxEntries: 1_000, maxBytes: 1 << 20 };
 
-/** Returns the file, line and column from which a running function was called. */
-export function callerOf(running: (...args: never[]) => unknown): string {
-  const trace = { stack: "" };
-  (Error as { captureStackTrace?(target: object, below: object): void }).captureStackTrace?.(trace, running);
-  return /[^\s(]+:\d+:\d+/.exec(String(trace.stack))?.[0] ?? "";
-}
-
 /** Notes a call from `place`. `signature` is equal for calls whose arguments lead to the same counters. */
 export function registerCall(place: string, signature: string): Call {
   if (!registration) soon(endRegistration);

@@ -5,9 +5,10 @@ import { connectingIp, ipKey } from "../../rate-limit/address.js";
 import { nameOf } from "../../rate-limit/identity.js";
 import { RateLimiter, type RateLimitResult } from "../../rate-limit/limiter.js";
 import { checkAmount, type RateLimiterOptions, settingsOf } from "../../rate-limit/options.js";
+import { callerOf } from "./caller.js";
 import { type Database, editableHeaders, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
-import { callerOf, claimCounter, endRegistration, registerCall } from "./rate-limit-calls.js";
+import { claimCounter, endRegistration, registerCall } from "./rate-limit-calls.js";
 import { rawEnv, rawRequest } from "./request-watch.js";
 
 /** Options of {@link rateLimit}, which include those of `rateLimiter()`. */

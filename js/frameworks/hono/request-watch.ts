@@ -11,6 +11,32 @@ const IMPERSONAL_VARIABLES = ["requestId", "secureHeadersNonce", "metric", "lang
 /** The requests that an application has taken from `c.req.raw`, possibly to pass them to another application. */
 const taken = new WeakSet<Request>();
 
+/** For each session ID, how many running requests have been taken. `mount()` passes on a copy, which has only the ID in common. */
+const takenSessions = new Map<string, number>();
+
+function take({ request, sessionIds }: RequestWatch): void {
+  taken.add(request.raw);
+  for (const [id, isCounted] of sessionIds) {
+    if (!isCounted) takenSessions.set(id, (takenSessions.get(id) ?? 0) + 1);
+    sessionIds.set(id, true);
+  }
+}
+
+/** Lets inner applications see whether a request with this session has been taken, until the returned function is called. */
+export function watchSession(c: Context, id: string): () => void {
+  const { sessionIds } = watchRequest(c);
+  if (!sessionIds.has(id)) sessionIds.set(id, false);
+  return () => {
+    const count = (takenSessions.get(id) ?? 0) - (sessionIds.get(id) ? 1 : 0);
+    sessionIds.delete(id);
+    if (count > 0) takenSessions.set(id, count);
+    else takenSessions.delete(id);
+  };
+}
+
+/** Whether an outer application may have passed this session's user on. */
+export const isSessionTaken = (id: string): boolean => takenSessions.has(id);
+
 /** `header()` without a name returns all headers. */
 const revealsCookie = (method: string | symbol, name: unknown): boolean =>
   method === "header" && (!name || String(name).toLowerCase() === "cookie");
@@ -25,11 +51,16 @@ const isRequest = (value: unknown): boolean => typeof (value as { headers?: unkn
 export function watchRequest(c: Context): RequestWatch {
   const state = stateOf(c);
   if (state.watch) return state.watch;
-  const watch: RequestWatch = { request: c.req, env: c.env, hasRevealedCookies: hasVariables(c) };
+  const watch: RequestWatch = {
+    request: c.req,
+    env: c.env,
+    sessionIds: new Map(),
+    hasRevealedCookies: hasVariables(c),
+  };
   // Hono's own methods get the real object, so that their uses of `raw` do not count.
   const value = new Proxy(watch.request, {
     get(request, key) {
-      if (key === "raw") taken.add(request.raw);
+      if (key === "raw") take(watch);
       const member: unknown = Reflect.get(request, key);
       if (typeof member !== "function" || key === "constructor") return member;
       return (...args: unknown[]): unknown => {

@@ -8,7 +8,7 @@ import { beforeBodyEnds, isStreaming } from "./body.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
 import { clientSource } from "./database.js";
 import { isPublic, makePrivate } from "./http-caching.js";
-import { watchRequest } from "./request-watch.js";
+import { watchRequest, watchSession } from "./request-watch.js";
 import { sessionIdsIn } from "./session-id.js";
 import { lookUp } from "./session-lookup.js";
 import { SessionStore } from "./session-store.js";
@@ -154,11 +154,13 @@ export function session(db: Database, options: SessionOptions = {}): MiddlewareH
     // Workers cancel a request whose visitor has left, as one who signs out and closes the tab has.
     const handled = Promise.withResolvers<void>();
     current.onDestroy = () => inBackground(c, handled.promise);
+    const stopWatching = lookup.session && watchSession(c, lookup.session.id);
     try {
       await next();
       // Hono reports a missing response, unless reading c.res and replacing it hides the mistake.
       if (c.finalized) await finish(c, current, (lookup.session?.ttl ?? ttl) < ttl * (1 - RENEW_AFTER));
     } finally {
+      stopWatching?.();
       handled.resolve();
     }
   };
