@@ -127,7 +127,8 @@ export async function serve(db: Cachelet, options: ServeOptions = {}): Promise<S
   };
   const site: HttpSite = {
     rest: new Rest(db, { token: options.httpToken || null, asDefaultUser: !options.httpToken, ...(options.httpReadOnlyToken ? { readOnlyToken: options.httpReadOnlyToken } : {}) }, (revocation) => scoped.revoke(revocation)),
-    pages: options.console === false ? undefined : new URL("../../", import.meta.url),
+    // A CommonJS bundle has no URL, and no pages beside it.
+    pages: options.console === false ? undefined : (URL.parse("../../", import.meta.url) ?? undefined),
     upgrade: (offered = []) => {
       if (offered.includes(scoped.name)) return { anyOrigin: true, subprotocol: scoped };
       // The read-only token opens WebSockets only where it is the only credential.
