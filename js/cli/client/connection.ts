@@ -1,4 +1,5 @@
 // The CLI's connection options, and the functions that connect to a server, run a command and print its reply.
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { ReplyError } from "../../errors/index.js";
 import { encodingProblem, textOf } from "../input.js";
@@ -192,7 +193,7 @@ export type Show = (line: string | Uint8Array) => void;
 
 /**
  * Runs one command and prints its reply. Returns false if the reply is an error. After SUBSCRIBE or MONITOR, it prints
- * messages until `ended` settles or the connection closes.
+ * messages until `ended` resolves, and throws if the connection closes first.
  */
 export async function perform(
   wire: Wire,
@@ -204,10 +205,11 @@ export async function perform(
   const out = raw || answersText(args) ? printRaw : print;
   if (LISTENING.test(String(args[0])) && typeof args[0] === "string") {
     wire.listen((message) => show(out(message)));
-    // The loss of the connection is a normal end of listening.
+    // The loss of the connection is reported below.
     wire.request([args]).catch(() => {});
     if (!raw) show("Reading messages... (press Ctrl-C to quit)");
-    await Promise.race([ended, wire.ended]);
+    const isLost = await Promise.race([ended.then(() => false), wire.ended.then(() => true)]);
+    if (isLost) throw new Error("the server closed the connection");
     return true;
   }
   let reply: Node | undefined;
@@ -216,6 +218,8 @@ export async function perform(
   // In RESP3, UNSUBSCRIBE is answered only by pushes.
   if (reply) show(out(reply));
   if (reply?.type === "error") explainEncoding(args);
+  // Otherwise repeated commands would pile their output up behind a slow reader.
+  if (process.stdout.writableNeedDrain) await Promise.race([once(process.stdout, "drain"), ended]);
   return reply?.type !== "error";
 }
 

@@ -102,6 +102,9 @@ export function parseArguments(command: "import" | "export", args: readonly stri
   const locator = line.options.findLast(({ name }) => name in LOCATION_OPTIONS);
   if (command === "export" && options.source && locator)
     usage(`${locator.rawName} does not apply to a source URL. To use it, name the server with -u instead`);
+  const address = line.options.find(({ name }) => ["host", "port", "u", "s"].includes(name));
+  if (options.storage && address)
+    usage(`${address.rawName} names a server, and --storage a stopped one's directory. Pass only one of them`);
   if (options.layout && !options.storage) usage("--layout requires --storage");
   return options;
 }

@@ -27,6 +27,8 @@ for (const [line, message] of [
   ["file --passwd=secret", /^unknown option --passwd(?!.*secret)/s],
   ["file -aS3cret", "unknown option in argument 2\nSee cachelet import --help"],
   ["file --replace=no", "--replace does not take a value"],
+  ["file --storage data -u ws://127.0.0.1:1", /^-u names a server.*Pass only one of them/],
+  ["file -p 1 --storage data", /^-p names a server/],
   ["file -p", "-p requires a value"],
 ])
   test(`import ${line} is refused`, () => assert.throws(() => parse(line), { message }));

@@ -41,6 +41,12 @@ for (const [name, command, respond, expected] of [
     (socket) => socket.end(),
     [1, "cachelet: the server closed the connection\n"],
   ],
+  [
+    "a subscription that loses its connection",
+    "SUBSCRIBE a",
+    (socket) => socket.end(),
+    [1, "cachelet: the server closed the connection\n"],
+  ],
   ["a write that a replica refuses", "INCR a", (socket) => socket.write("-READONLY no\r\n"), [0, "READONLY no\n"]],
   ["a redirected command", "GET a", (socket) => socket.write("-MOVED 1 :0\r\n"), [0, "MOVED 1 :0\n"]],
   [
