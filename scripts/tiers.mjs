@@ -57,7 +57,6 @@ const TIERS = {
     "cloudflare/better-auth.test.mjs",
     "cloudflare/production-mode.test.mjs",
     "cloudflare/selfcheck.test.mjs",
-    "cloudflare/upstash-guide.test.mjs",
     "contract/websocket.test.mjs",
     "deno/denokv.test.mjs",
     "deno/shared-costs-large.test.mjs",
