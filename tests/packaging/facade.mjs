@@ -15,7 +15,7 @@ function atStart({ outputFiles, metafile }) {
 }
 
 /** Maximum gzipped size in bytes. It is an alarm for unintended growth. */
-const BUDGET = 36.5 * 1024;
+const BUDGET = 36 << 10;
 
 const folder = installed();
 const entry = join(folder, "weigh.mjs");
