@@ -46,6 +46,8 @@ export async function isStreaming(c: Context): Promise<boolean> {
   return !headers.has("Content-Length") && !(await copyBody(c, PROBE_BYTES, PROBE_MS));
 }
 
+export const isHtml = (c: Context): boolean => /html/i.test(c.res.headers.get("Content-Type") ?? "");
+
 /** The methods of a context that create a response with a body. */
 const RESPONDERS = ["newResponse", "body", "text", "json", "html"] as const;
 
@@ -94,7 +96,7 @@ export function watchStreamHelpers(c: Context): () => boolean {
   return () => {
     const { headers } = c.res;
     // Streamed JSX is HTML, and usually sets Transfer-Encoding. So may a fetched response, which has a Date and reports errors.
-    const isHtmlStream = hasStreamed && /html/i.test(headers.get("Content-Type") ?? "");
+    const isHtmlStream = hasStreamed && isHtml(c);
     const isChunked = headers.has("Transfer-Encoding") && !headers.has("Date");
     return isCalled || isHtmlStream || isChunked || (!hasResponded && mayBeMountedStream(c));
   };

@@ -8,7 +8,7 @@ import { LOOK_UP, type Lookup } from "../../cache/handle.js";
 import { Cache } from "../../cache/index.js";
 import { checkEntryOptions } from "../../cache/options.js";
 import { checkOptions, type OptionNames, type Size, toBytes, warnOnce } from "../../errors/options.js";
-import { beforeBodyEnds, copyBody, isStreaming, watchStreamHelpers } from "./body.js";
+import { beforeBodyEnds, copyBody, isHtml, isStreaming, watchStreamHelpers } from "./body.js";
 import { numberCall, restartNumbering } from "./cache-calls.js";
 import { callerOf } from "./caller.js";
 import { addVary, type Database, editableHeaders, inBackground, replaceResponse, stateOf } from "./context.js";
@@ -99,8 +99,7 @@ const usesSession = (c: Context): boolean =>
   (c.get("session") as { isUsed?: boolean } | undefined)?.isUsed === true;
 
 /** `secureHeaders()` sends a new nonce with each response, so browsers would block the scripts of a stored page. */
-const hasNonce = (c: Context): boolean =>
-  c.get("secureHeadersNonce") !== undefined && /html/i.test(c.res.headers.get("Content-Type") ?? "");
+const hasNonce = (c: Context): boolean => c.get("secureHeadersNonce") !== undefined && isHtml(c);
 
 /** Adds this cache's entry to `Cache-Status` (RFC 9211). `cause` says why the response is not stored. */
 function reportStatus(c: Context, outcome: "hit" | "fwd=miss" | "fwd=bypass", cause?: string): void {
