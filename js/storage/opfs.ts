@@ -142,7 +142,13 @@ async function folderOf(directory: string, create: boolean): Promise<FileSystemD
   return folder;
 }
 
-const accessHandle = (handle: FileSystemFileHandle) => (handle as unknown as { createSyncAccessHandle(): Promise<File> }).createSyncAccessHandle();
+/** Chromium never settles `createSyncAccessHandle()` if the garbage collector takes its handle meanwhile. */
+const opening = new Set<FileSystemFileHandle>();
+
+function accessHandle(handle: FileSystemFileHandle): Promise<File> {
+  opening.add(handle);
+  return (handle as unknown as { createSyncAccessHandle(): Promise<File> }).createSyncAccessHandle().finally(() => opening.delete(handle));
+}
 
 /** Opens the files; `patience` is how long whoever has them may take to let go, unless it is an `owner` that is to keep them. */
 async function openAll(directory: string, description: string, patience: number, owner?: Owner): Promise<Files> {

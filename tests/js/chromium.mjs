@@ -24,7 +24,7 @@ const started = (start) =>
 export const launch = () => started(() => chromium.launch({ executablePath, args }));
 
 /** Starts it with a profile in a folder, on the disk: without one it keeps what pages store in memory. */
-export const launchIn = (profile) => started(() => chromium.launchPersistentContext(profile, { executablePath, args }));
+export const launchIn = (profile) => started(() => chromium.launchPersistentContext(profile, { executablePath, args: [...args, "--js-flags=--expose-gc"] }));
 
 /** Something that Playwright has no call for. */
 const session = async (page, method, params) => (await page.context().newCDPSession(page)).send(method, params);

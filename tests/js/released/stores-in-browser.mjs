@@ -25,7 +25,10 @@ async function verifyIndexedDB({ dump, expected }) {
 async function verifyOpfs({ dump, expected }) {
   const directory = await (await navigator.storage.getDirectory()).getDirectoryHandle("released", { create: true });
   for (const [name, record] of dump.records) {
-    const file = await (await directory.getFileHandle(name, { create: true })).createSyncAccessHandle();
+    // The global keeps the handle from the garbage collector, as js/storage/opfs.ts does.
+    const file = await (globalThis.opening = await directory.getFileHandle(name, {
+      create: true,
+    })).createSyncAccessHandle();
     file.write(unpacked(record), { at: 0 });
     file.close();
   }

@@ -12,7 +12,8 @@ const remove = (name) => ({ kind: "delete", name });
 async function using(directory, name, work) {
   let folder = await navigator.storage.getDirectory();
   for (const part of directory.split("/")) folder = await folder.getDirectoryHandle(part);
-  const file = await (await folder.getFileHandle(name)).createSyncAccessHandle();
+  // The global keeps the handle from the garbage collector, as js/storage/opfs.ts does.
+  const file = await (globalThis.opening = await folder.getFileHandle(name)).createSyncAccessHandle();
   try {
     const bytes = new Uint8Array(file.getSize());
     file.read(bytes, { at: 0 });
@@ -84,6 +85,21 @@ export const originFiles = (test) => {
       await using(directory, "index-0", (file) => file.truncate(0));
     }
     t.equal([...seen], ["b", "b,log", "a,b,log", "a,log", "a", ""]);
+  });
+
+  test("a store opens while the garbage collector runs", async (t) => {
+    const directory = fresh();
+    const collecting = setInterval(() => globalThis.gc?.({ type: "major", execution: "async" }), 5);
+    try {
+      for (let round = 0; round < 5; round++) {
+        const store = await opfs(directory).open();
+        t.equal(store.list("").length, round);
+        store.write([put(`a${round}`)], true);
+        await store.close();
+      }
+    } finally {
+      clearInterval(collecting);
+    }
   });
 
   test("without an index that can be read nothing is opened, and nothing lost", async (t) => {

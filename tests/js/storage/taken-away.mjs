@@ -9,7 +9,7 @@ async function keepsLocks(page, clear) {
   const lock = () =>
     page.evaluate(() => {
       const source = `onmessage = async () => {
-        const file = await (await navigator.storage.getDirectory()).getFileHandle("probe", { create: true });
+        self.file = await (await navigator.storage.getDirectory()).getFileHandle("probe", { create: true });
         postMessage(await file.createSyncAccessHandle().then(() => "locked", ({ name }) => name));
       }`;
       window.probe ??= new Worker(URL.createObjectURL(new Blob([source])));

@@ -18,7 +18,8 @@ async function dump(name) {
 async function restore(name, records) {
   const directory = await directoryOf(name);
   for (const [file, record] of records) {
-    const handle = await (await directory.getFileHandle(file, { create: true })).createSyncAccessHandle();
+    // The global keeps the handle from the garbage collector, as js/storage/opfs.ts does.
+    const handle = await (globalThis.opening = await directory.getFileHandle(file, { create: true })).createSyncAccessHandle();
     handle.write(unpacked(record), { at: 0 });
     handle.close();
   }
