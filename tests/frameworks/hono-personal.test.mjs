@@ -4,6 +4,7 @@ import { after, beforeEach, test } from "node:test";
 import { open } from "cachelet";
 import { cache, session } from "cachelet/hono";
 import { Hono } from "hono";
+import { languageDetector } from "hono/language";
 import { mount } from "hono/mount";
 import { requestId } from "hono/request-id";
 import { NONCE, secureHeaders } from "hono/secure-headers";
@@ -200,6 +201,94 @@ test("middleware that sets a variable only for signed-in visitors keeps the gues
   const authenticate = (c, next) => (c.req.header("Cookie") && c.set("user", "ada"), next());
   const app = new Hono().get("/", authenticate, session(db), cache(db), (c) => c.text(c.var.user ?? "guest"));
   assert.equal(await textsOf(app, {}, { cookie: await signIn() }, {}), "guest ada guest");
+});
+
+test("a renderer that was chosen before session() keeps the guests' page from signed-in visitors", async () => {
+  const chooseLayout = (c, next) => {
+    const menu = c.req.header("Cookie") ? "sign out" : "sign in";
+    c.setRenderer((page) => c.text(`${page}/${menu}`));
+    return next();
+  };
+  const cookie = await signIn();
+  const app = new Hono().get("/", chooseLayout, session(db), cache(db), (c) => c.render("home"));
+  assert.equal(await textsOf(app, {}, { cookie }), "home/sign in home/sign out");
+  assert.equal(await statusOf(app, "/"), HIT);
+
+  const setLayout = (c, next) => (c.setRenderer((page) => c.text(page)), next());
+  const later = new Hono().get("/later", session(db), setLayout, cache(db), (c) => c.render("home"));
+  assert.deepEqual([await statusOf(later, "/later"), await statusOf(later, "/later", { cookie })], [MISS, HIT]);
+});
+
+test("a page is served only in the language that was detected for it", async () => {
+  const lazily = (c) =>
+    c.body(
+      new ReadableStream({
+        start: (controller) =>
+          void setTimeout(() => {
+            controller.enqueue(new TextEncoder().encode(c.var.language));
+            controller.close();
+          }, 30),
+      }),
+    );
+  const handlers = [(c) => c.text(c.get("language")), (c) => c.text(c.var.language, 200, PUBLIC), lazily];
+  for (const caches of [false, ["cookie"]])
+    for (const handler of handlers)
+      for (const middleware of [[cache(db)], [cache(db), cache(db, { prefix: "inner:" })]]) {
+        db.flushall();
+        const detector = languageDetector({ supportedLanguages: ["en", "de"], fallbackLanguage: "en", caches });
+        const app = new Hono().get("/", detector, ...middleware, handler);
+        assert.equal(await textsOf(app, {}, { "accept-language": "de" }, {}), "en de en");
+        assert.match(await statusOf(app, "/"), /Cachelet; hit$/);
+      }
+});
+
+test("a record that earlier middleware loaded before an overlapping change is not served after it", async () => {
+  let post = { title: "old", edited: new Date(0), tags: new Set(["news"]) };
+  let gate = createGate();
+  const load = async (c, next) => {
+    c.set("post", post);
+    if (c.req.method === "GET") await gate?.pass();
+    await next();
+  };
+  const app = new Hono()
+    .use(load, cache(db))
+    .get("/", (c) => c.text(c.var.post.title))
+    .post("/", (c) => ((post = { ...post, title: "new" }), c.text("")));
+  const slow = send(app, "/");
+  await gate.reached;
+  await send(app, "/", {}, { method: "POST" });
+  gate.open();
+  gate = undefined;
+  assert.equal((await slow).text, "old");
+  const { text, headers } = await send(app, "/");
+  assert.deepEqual([text, headers["cache-status"]], ["new", `${MISS}; detail="variable post changed"`]);
+  assert.equal(await statusOf(app, "/"), HIT);
+});
+
+test("a variable that only some requests have keeps their pages apart", async () => {
+  const trustOffice = (c, next) => (c.req.header("X-Real-IP") === "192.0.2.1" && c.set("user", "staff"), next());
+  const app = new Hono().get("/", trustOffice, cache(db), (c) => c.text(c.var.user ?? "guest"));
+  assert.equal(await textsOf(app, {}, { "x-real-ip": "192.0.2.1" }, {}), "guest staff guest");
+});
+
+test("services, request IDs and variables that the handler does not read cause no miss", async () => {
+  let requests = 0;
+  const provide = async (c, next) => {
+    const circular = { name: "site" };
+    circular.self = circular;
+    c.set("site", circular);
+    c.set("start", ++requests);
+    c.set("log", { number: requests, info() {} });
+    c.set("db", db);
+    await next();
+    c.header("X-Start", String(c.get("start")));
+  };
+  const later = (c, next) => (c.set("draft", requests), next());
+  const app = new Hono().get("/", requestId(), provide, cache(db), later, (c) => {
+    c.var.log.info(c.get("requestId"), c.var.draft);
+    return c.text(`${c.var.site.name} ${c.var.db.incr("runs")}`);
+  });
+  assert.equal(await textsOf(app, {}, {}, {}), "site 1 site 1 site 1");
 });
 
 test("an inner application shares no page with the session of an outer one", async () => {

@@ -18,6 +18,7 @@ import { personalHeader } from "./personal-headers.js";
 import { mayKnowCookies, rawRequest, watchRequest } from "./request-watch.js";
 import { fingerprintOfHandlers, rememberRoute } from "./routes.js";
 import { encodeBody, responseFrom, type StoredResponse } from "./stored-response.js";
+import { changedVariable, type Variables, watchVariables } from "./variables.js";
 
 /** Options of {@link cache}. */
 export interface ResponseCacheOptions {
@@ -92,6 +93,8 @@ interface Miss {
   personal: string | undefined;
   /** Stores the response, or says why the request does not allow that. */
   write: Writer | string;
+  /** The variable whose value made a stored response unfit for this request. */
+  changed?: string | undefined;
 }
 
 const usesSession = (c: Context): boolean =>
@@ -203,14 +206,19 @@ class ResponseCache {
 
     const state = stateOf(c);
     const usedStreamHelper = watchStreamHelpers(c);
+    const variables = watchVariables(c);
     const requestedAt = Date.now();
     state.waitingCaches++;
     await next().finally(() => state.waitingCaches--);
     if (!hasEditableResponse(c)) return;
     addVary(c, this.#vary);
-    const cause = usedStreamHelper() ? "streaming helper" : await this.#offer(c, miss, requestedAt);
+    const cause = usedStreamHelper() ? "streaming helper" : await this.#offer(c, miss, variables, requestedAt);
     const isBypassed = cause !== undefined && (miss.personal !== undefined || typeof miss.write === "string");
-    reportStatus(c, isBypassed ? "fwd=bypass" : "fwd=miss", cause);
+    reportStatus(
+      c,
+      isBypassed ? "fwd=bypass" : "fwd=miss",
+      cause ?? (miss.changed && `variable ${miss.changed} changed`),
+    );
     if (state.isVaryDeferred && state.waitingCaches === 0) addVary(c, ["Cookie"]);
   }
 
@@ -236,11 +244,13 @@ class ResponseCache {
       const refusal = refusalOf(c.req.method, request);
       const entry = refusal === undefined ? await store[LOOK_UP]<StoredResponse>(key) : undefined;
       const stored = entry ? entry.value : await store.get<StoredResponse>(key);
-      if (stored?.handlers === handlers && this.#mayServe(stored, personal, request)) {
+      const isFit = stored?.handlers === handlers && this.#mayServe(stored, personal, request);
+      const changed = isFit ? changedVariable(c, stored.variables ?? {}) : undefined;
+      if (isFit && changed === undefined) {
         respondWith(c, stored, outer);
         return undefined;
       }
-      return miss(entry ? await beginWrite(entry, tags) : refusal!);
+      return { ...miss(entry ? await beginWrite(entry, tags) : refusal!), changed };
     } catch (error) {
       this.#report(error, key);
       return miss("database error");
@@ -248,7 +258,7 @@ class ResponseCache {
   }
 
   /** Starts to store the handler's response, or returns the reason not to. */
-  async #offer(c: Context, miss: Miss, requestedAt: number): Promise<string | undefined> {
+  async #offer(c: Context, miss: Miss, read: Variables, requestedAt: number): Promise<string | undefined> {
     const { key, outer, handlers, personal, write } = miss;
     const receivedAt = Date.now();
     const headers = new Headers(c.res.headers);
@@ -271,7 +281,9 @@ class ResponseCache {
     // Headers from earlier middleware, such as a request ID or CORS, belong to this request only. So does its quota.
     const own = [...endToEnd(headers)].filter(([name, value]) => outer.get(name) !== value && name !== "ratelimit");
     const audience = isPublic ? "everyone" : "anonymous";
-    const head = { status: c.res.status, headers: own, at, vary: this.#vary, handlers, audience } as const;
+    // A stream may yet read variables. After any other response, only earlier middleware does.
+    const variables = (await isStreaming(c)) ? read : { ...read };
+    const head = { status: c.res.status, headers: own, at, vary: this.#vary, handlers, audience, variables } as const;
     inBackground(
       c,
       this.#store(c, write, head, expiresAt).catch((error: unknown) => this.#report(error, key)),
@@ -408,6 +420,9 @@ class ResponseCache {
  * a header such as `X-API-Key`, bypasses the cache unless `vary` names that header or the handler responds with
  * `Cache-Control: public`. A response is never cached if the request has `Authorization` or uses a session, if it sets a
  * cookie, or if it is `private`, `no-store` or `no-cache`. The `Cache-Status` header names the cause.
+ *
+ * If the handler reads a variable of earlier middleware, such as `language`, its response is served only to requests with an
+ * equal value. Primitives, dates, collections and plain objects are compared. Objects with methods and `requestId` are not.
  *
  * @example
  * app.use("/posts/*", cache(db, { ttl: "5m" }));

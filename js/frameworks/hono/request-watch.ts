@@ -4,9 +4,10 @@
 // Any use of `c.req.raw` counts, because workerd copies the cookies of a Request without running any JavaScript.
 import type { Context } from "hono";
 import { type RequestWatch, stateOf } from "./context.js";
+import { PER_REQUEST_VARIABLES } from "./variables.js";
 
 /** The variables of Hono's own middleware that say nothing about the visitor. */
-const IMPERSONAL_VARIABLES = ["requestId", "secureHeadersNonce", "metric", "language"];
+const IMPERSONAL_VARIABLES = [...PER_REQUEST_VARIABLES, "language"];
 
 /** The requests that an application has taken from `c.req.raw`, possibly to pass them to another application. */
 const taken = new WeakSet<Request>();
@@ -47,6 +48,22 @@ const hasVariables = (c: Context): boolean => Object.keys(c.var).some((name) => 
 /** Whether a member of `c.env` is the request in another form, as Node's `incoming` is. */
 const isRequest = (value: unknown): boolean => typeof (value as { headers?: unknown } | null)?.headers === "object";
 
+/** Earlier middleware may also have chosen the renderer by the cookie. */
+function watchRenderer(c: Context, watch: RequestWatch): void {
+  const { render, setRenderer } = c;
+  let isFromEarlier = true;
+  const replace = (name: string, value: unknown) =>
+    Object.defineProperty(c, name, { value, configurable: true, writable: true });
+  replace("setRenderer", (renderer: Parameters<typeof setRenderer>[0]) => {
+    isFromEarlier = false;
+    setRenderer(renderer);
+  });
+  replace("render", (...args: Parameters<typeof render>) => {
+    watch.hasRevealedCookies ||= isFromEarlier;
+    return render(...args);
+  });
+}
+
 /** Starts to watch `c.req` and `c.env`, unless earlier middleware has. */
 export function watchRequest(c: Context): RequestWatch {
   const state = stateOf(c);
@@ -74,6 +91,7 @@ export function watchRequest(c: Context): RequestWatch {
     },
   });
   Object.defineProperty(c, "req", { value, configurable: true });
+  watchRenderer(c, watch);
   if (Object.values(c.env ?? {}).some(isRequest))
     c.env = new Proxy(c.env, {
       get(env, key) {

@@ -1,6 +1,7 @@
 // The form in which a response is stored, and the responses that are built from it.
 import { concat } from "../../resp/codec.js";
 import { endToEnd, isNotModified, makePrivate } from "./http-caching.js";
+import type { Variables } from "./variables.js";
 
 export interface StoredResponse {
   status: number;
@@ -14,6 +15,8 @@ export interface StoredResponse {
   vary: readonly string[];
   /** The fingerprint of the code that produced it. Other code gets a miss. */
   handlers?: string;
+  /** The variables that the code read. A request with other values gets a miss. */
+  variables?: Variables;
   /**
    * Who may receive it: everyone if the handler said `public`, or else only requests without personal headers. If the
    * application looked for cookies, a session cookie is personal too. An entry without this field may hold a visitor's data, and is a miss.
