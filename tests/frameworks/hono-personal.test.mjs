@@ -1,5 +1,6 @@
 // The response cache of cachelet/hono never gives one visitor's response to another, and still serves anonymous requests.
 import assert from "node:assert/strict";
+import { EventEmitter } from "node:events";
 import { after, beforeEach, test } from "node:test";
 import { open } from "cachelet";
 import { cache, session } from "cachelet/hono";
@@ -8,7 +9,8 @@ import { languageDetector } from "hono/language";
 import { mount } from "hono/mount";
 import { requestId } from "hono/request-id";
 import { NONCE, secureHeaders } from "hono/secure-headers";
-import { createGate, send } from "./hono-requests.mjs";
+import { sleep } from "../support/wait.mjs";
+import { createGate, send, streamed } from "./hono-requests.mjs";
 
 const db = await open();
 after(() => db.close());
@@ -220,23 +222,19 @@ test("a renderer that was chosen before session() keeps the guests' page from si
 });
 
 test("a page is served only in the language that was detected for it", async () => {
-  const lazily = (c) =>
-    c.body(
-      new ReadableStream({
-        start: (controller) =>
-          void setTimeout(() => {
-            controller.enqueue(new TextEncoder().encode(c.var.language));
-            controller.close();
-          }, 30),
-      }),
-    );
-  const handlers = [(c) => c.text(c.get("language")), (c) => c.text(c.var.language, 200, PUBLIC), lazily];
+  const handlers = [(c) => c.text(c.get("locale")), (c) => c.text(c.var.translate(), 200, PUBLIC)];
+  const localize = (c, next) => {
+    const { language } = c.var;
+    c.set("locale", language);
+    c.set("translate", () => language);
+    return next();
+  };
   for (const caches of [false, ["cookie"]])
     for (const handler of handlers)
       for (const middleware of [[cache(db)], [cache(db), cache(db, { prefix: "inner:" })]]) {
         db.flushall();
         const detector = languageDetector({ supportedLanguages: ["en", "de"], fallbackLanguage: "en", caches });
-        const app = new Hono().get("/", detector, ...middleware, handler);
+        const app = new Hono().get("/", detector, localize, ...middleware, handler);
         assert.equal(await textsOf(app, {}, { "accept-language": "de" }, {}), "en de en");
         assert.match(await statusOf(app, "/"), /Cachelet; hit$/);
       }
@@ -267,8 +265,40 @@ test("a record that earlier middleware loaded before an overlapping change is no
 
 test("a variable that only some requests have keeps their pages apart", async () => {
   const trustOffice = (c, next) => (c.req.header("X-Real-IP") === "192.0.2.1" && c.set("user", "staff"), next());
-  const app = new Hono().get("/", trustOffice, cache(db), (c) => c.text(c.var.user ?? "guest"));
-  assert.equal(await textsOf(app, {}, { "x-real-ip": "192.0.2.1" }, {}), "guest staff guest");
+  const late = (c) => streamed(c, () => sleep(30).then(() => c.var.user ?? "guest"));
+  for (const handler of [
+    (c) => c.text(c.var.user ?? "guest"),
+    (c) => c.text("user" in c.var ? "staff" : "guest"),
+    late,
+  ]) {
+    const app = new Hono().get("/", trustOffice, cache(db), handler);
+    assert.equal(await textsOf(app, {}, { "x-real-ip": "192.0.2.1" }, {}), "guest staff guest");
+  }
+});
+
+test("the data in a variable is compared, whatever holds it", async () => {
+  class Row {
+    constructor(name) {
+      this.name = name;
+    }
+  }
+  const holders = [
+    (name) => new Row(name),
+    (name) => ({ db, rows: [new Row({ name })] }),
+    (name) => new Map([["name", name]]),
+    (name) => new Headers({ name }),
+    (name) => new URL(`https://example.com/${name}`),
+    (name) => new TextEncoder().encode(name),
+    (name) => new Date(name.length),
+  ];
+  for (const hold of holders) {
+    db.flushall();
+    const provide = (c, next) => (c.set("tenant", hold(c.req.header("X-Real-IP"))), next());
+    let runs = 0;
+    const app = new Hono().get("/", provide, cache(db), (c) => c.text(String(c.var.tenant && ++runs)));
+    const [acme, globex] = [{ "x-real-ip": "192.0.2.1" }, { "x-real-ip": "192.0.2.20" }];
+    assert.equal(await textsOf(app, acme, acme, globex, globex), "1 1 2 2", String(hold));
+  }
 });
 
 test("services, request IDs and variables that the handler does not read cause no miss", async () => {
@@ -280,12 +310,14 @@ test("services, request IDs and variables that the handler does not read cause n
     c.set("start", ++requests);
     c.set("log", { number: requests, info() {} });
     c.set("db", db);
+    c.set("client", db.asyncClient());
+    c.set("pool", Object.assign(new EventEmitter().on("error", assert.fail), { requests }));
     await next();
     c.header("X-Start", String(c.get("start")));
   };
   const later = (c, next) => (c.set("draft", requests), next());
   const app = new Hono().get("/", requestId(), provide, cache(db), later, (c) => {
-    c.var.log.info(c.get("requestId"), c.var.draft);
+    c.var.log.info(c.get("requestId"), c.var.draft, c.var.client, c.var.pool);
     return c.text(`${c.var.site.name} ${c.var.db.incr("runs")}`);
   });
   assert.equal(await textsOf(app, {}, {}, {}), "site 1 site 1 site 1");

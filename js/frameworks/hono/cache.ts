@@ -421,8 +421,8 @@ class ResponseCache {
  * `Cache-Control: public`. A response is never cached if the request has `Authorization` or uses a session, if it sets a
  * cookie, or if it is `private`, `no-store` or `no-cache`. The `Cache-Status` header names the cause.
  *
- * If the handler reads a variable of earlier middleware, such as `language`, its response is served only to requests with an
- * equal value. Primitives, dates, collections and plain objects are compared. Objects with methods and `requestId` are not.
+ * A response is served only to requests with the same `language`, and with equal values in the other variables that its
+ * handler read. Functions, objects that hold functions, promises, private fields and `requestId` are not compared.
  *
  * @example
  * app.use("/posts/*", cache(db, { ttl: "5m" }));
