@@ -157,22 +157,46 @@ fn the_modules_of_the_engine_import_each_other_without_cycles() {
     assert_no_cycle(graph.collect(), "import");
 }
 
-/// Residency also defines methods of `Memory`, which neither need an import nor count as calls of the engine.
 #[test]
 fn memory_uses_nothing_of_residency() {
     for (module, used) in engine_imports().iter().filter(|(module, _)| module.starts_with("memory")) {
         assert!(!used.iter().any(|used| used.starts_with("residency")), "{module} imports residency");
     }
-    let [memory, residency] = ["memory", "residency"].map(|area| {
-        let mut files = Vec::new();
-        sources(&Path::new("src/engine").join(area), &mut files);
-        files.iter().filter(|(name, _)| !name.contains("tests")).map(|(_, text)| code_of(text)).collect::<String>()
-    });
-    let methods = names_after(&residency, ") fn ");
-    assert!(methods.contains(&"is_over_target"), "methods are recognized");
-    for method in methods {
-        let is_called = ["self", "memory"].iter().any(|receiver| memory.contains(&format!("{receiver}.{method}(")));
-        assert!(!is_called, "memory calls {method} of residency");
+}
+
+/// A method that is defined elsewhere needs no import, so it would escape the checks of imports and calls.
+#[test]
+fn a_state_type_owns_its_methods() {
+    let mut files = Vec::new();
+    sources(Path::new("src/engine"), &mut files);
+    for state in ["Memory", "WorkingSet"] {
+        let header = format!("impl {state} {{");
+        let names: Vec<_> = files.iter().filter(|(_, text)| text.contains(&header)).map(|(name, _)| name).collect();
+        assert!(!names.is_empty(), "the methods of {state} are recognized");
+        for name in names {
+            assert!(name.starts_with("src/engine/memory/"), "{name}: methods of {state} belong in engine/memory");
+        }
+    }
+}
+
+#[test]
+fn the_state_of_paging_is_private() {
+    let text = fs::read_to_string("src/keyspace/pages/mod.rs").expect("src/keyspace/pages/mod.rs");
+    let (_, rest) = text.split_once("struct Paging {").expect("the definition of Paging");
+    let (fields, _) = rest.split_once("\n}").expect("the end of Paging");
+    let public = fields.lines().find(|line| line.trim_start().starts_with("pub"));
+    assert_eq!(public, None, "callers must use a method of Keyspace");
+}
+
+/// A loaded segment still lacks its paged keys and stored values, so other code must use the entry points of residency.
+#[test]
+fn only_residency_loads_single_segments() {
+    let mut files = Vec::new();
+    sources(Path::new("src"), &mut files);
+    files.retain(|(_, text)| code_of(text).contains(".load_segment("));
+    assert!(!files.is_empty(), "calls are recognized");
+    for (name, _) in files {
+        assert!(name.starts_with("src/engine/residency/"), "{name} calls load_segment");
     }
 }
 

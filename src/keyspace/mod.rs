@@ -41,7 +41,9 @@ pub use eviction_log::{Evicted, EvictionLog, Ranked};
 pub use export::{ExportId, Next};
 pub use key_copies::KeyCopier;
 pub use keys::{Expiry, Keys};
-pub use pages::{Blob, CopyInfo, Counts, Moves, ORDER_END, PageTable, SLOT_SHIFT, TableError, Traits, order_of};
+pub use pages::{
+    Blob, BlobKind, CopyInfo, Counts, Moves, ORDER_END, PageTable, SLOT_SHIFT, TableError, Traits, WantedKeys, order_of,
+};
 #[cfg(feature = "fast-paths")]
 pub use prefetch::PREFETCH_BATCH;
 pub use readings::{Part, PartEncoder, ReadCursor, ReadError, Readings, note_unreadable};
@@ -176,7 +178,7 @@ pub struct Keyspace {
     /// The values that `maxstorage` keeps in the store.
     pub stored: StoredValues,
     /// The keys that it keeps there.
-    pub paging: pages::Paging,
+    paging: pages::Paging,
     /// A string has grown since [`Keyspace::trim_strings`] last ran.
     pub(crate) has_spare_capacity: bool,
     /// Version counters, with which a host validates its read cache.

@@ -32,7 +32,7 @@ impl Door {
     pub fn begin_draft(&mut self, now: f64) -> bool {
         let engine = self.engine_at(now);
         engine.begin_draft();
-        engine.memory.has_removals_due(&engine.keyspace)
+        engine.has_removals_due()
     }
 
     /// Ends a draft, and returns its effects as [`Door::take_effects`] does.

@@ -109,13 +109,8 @@ impl Door {
 
     /// How many keys are in some slots.
     pub fn keys_in_slots(&mut self, slots: &str) -> Result<f64, JsError> {
-        use crate::keyspace::SEGMENTS;
-        use crate::rdb::pages::{count_in_slots, to_fault};
-        let (engine, slots) = (&mut self.inner.engine, read(slots)?);
-        let mut segments = (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS));
-        segments.try_for_each(|segment| engine.load_segment(segment)).map_err(to_js_error)?;
-        let paged = count_in_slots(&engine.keyspace, &slots).map_err(to_fault).map_err(to_js_error)?;
-        Ok((engine.keyspace.keys_in_slots(&slots) + paged) as f64)
+        let count = self.inner.engine.count_keys_in_slots(&read(slots)?).map_err(to_js_error)?;
+        Ok(count as f64)
     }
 
     /// Starts an import into slots that another node owns, and returns its ID.

@@ -276,8 +276,7 @@ impl Door {
 
     /// Records that the store is empty. Nothing is written until the next change.
     pub fn make_store_dormant(&mut self) {
-        let engine = &mut self.inner.engine;
-        engine.memory.make_store_dormant(&mut engine.persist, &mut engine.keyspace);
+        self.inner.engine.make_store_dormant();
     }
 
     /// Like `make_store_dormant`, and empties memory too. Returns false and does nothing while a script is running.

@@ -1,40 +1,16 @@
-//! Frees memory for sessions and for the copies of pub/sub messages, and limits idle buffers.
+//! Frees memory for sessions and for the copies of pub/sub messages.
 
-use crate::engine::memory::{Memory, SHORT_REPLY};
+use crate::engine::memory::SHORT_REPLY;
 use crate::engine::residency::Eviction;
-use crate::engine::{Engine, SessionId, Sessions};
+use crate::engine::{Engine, SessionId};
 use crate::memory::{Need, RESERVE, UNCHECKED, Usage, buffer_growth, can_allocate_block};
 use crate::resp::Fault;
 
 /// In a full cache, the state of clients may take this part of the memory limit. More would leave no working space for writes.
 const SHARE: usize = 4;
 
-/// Sessions keep empty buffers of up to this size, while all buffers take less than this part of the memory limit.
-const MAX_IDLE_BUFFER: usize = 64 << 10;
-const IDLE_SHARE: usize = 128;
-
 /// This many clients can connect, or block, however full memory is. They are needed to delete keys.
 pub(in crate::engine) const MIN_CLIENTS: usize = 64;
-
-impl Memory {
-    /// Whether `bytes` of new replies should leave the engine before more are written.
-    pub(in crate::engine) fn should_send_first(&self, bytes: usize) -> bool {
-        bytes > UNCHECKED && self.usage().is_some_and(|usage| bytes > usage.free() / 4)
-    }
-
-    /// Whether less than half of the allocator's reserve may be left after `bytes` more.
-    pub(in crate::engine) fn is_reserve_low(&self, bytes: usize) -> bool {
-        self.is_exhausted() && !can_allocate_block(bytes.saturating_add(RESERVE / 2))
-    }
-
-    /// The largest empty buffer that a session may keep for its next request or reply.
-    #[inline]
-    pub(in crate::engine) fn max_idle_buffer(&self, sessions: &Sessions) -> usize {
-        let total = sessions.buffer_bytes();
-        let is_crowded = total > RESERVE && self.usage().is_some_and(|usage| total > usage.limit / IDLE_SHARE);
-        if is_crowded { SHORT_REPLY } else { MAX_IDLE_BUFFER }
-    }
-}
 
 impl Engine {
     /// Whether clients and cached scripts have used up their share of a full cache.

@@ -482,10 +482,7 @@ impl Engine {
 
     /// Loads keys of dropped slots in a segment. Returns whether its pages may have more.
     fn load_dropped(&mut self, segment: usize) -> Result<bool, Fault> {
-        match self.cluster.handover.dropped.as_ref().filter(|_| self.keyspace.has_pages()).cloned() {
-            Some(dropped) => self.load_to_delete(segment, &dropped),
-            None => self.load_segment(segment).map(|()| false),
-        }
+        self.cluster.handover.dropped.clone().map_or(Ok(false), |dropped| self.load_to_delete(segment, &dropped))
     }
 
     /// Deletes up to `limit` loaded keys of dropped slots from a segment, and returns their number.

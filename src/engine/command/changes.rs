@@ -15,11 +15,7 @@ impl Engine {
         self.persist.changes += changes.dirty;
         changes.dirty = 0;
         let quiet = changes.touched.is_empty() && changes.woken.is_empty() && !changes.whole;
-        if quiet
-            && changes.events.is_empty()
-            && changes.removals.is_empty()
-            && !(crate::keyspace::STORES_VALUES && self.keyspace.paging.must_log)
-        {
+        if quiet && changes.events.is_empty() && changes.removals.is_empty() && !self.keyspace.must_log_pages() {
             return;
         }
         self.settle_recorded();

@@ -7,7 +7,7 @@
 
 use super::buffers::has_room_for_reply;
 use super::output::STALL_BYTES;
-use crate::engine::clients::paused_input::Spilled;
+use crate::engine::clients::paused_input::{Spilled, spill_input};
 use crate::engine::cluster::HELD;
 use crate::engine::{Engine, Session, SessionId};
 use crate::memory::{RESERVE, can_allocate_block, leaving, reserve_urgently};
@@ -76,8 +76,9 @@ impl Engine {
         let skips_steps = more > RESERVE.max(rest.len()) && more / 4 > held;
         let least = if skips_steps { more } else { rest.len() };
         let may_spill = !session.overflow.is_empty() || cfg!(feature = "server") && self.pauses.is_active();
-        match if may_spill { self.memory.spill_input(&mut self.sessions, &self.pauses, id, rest) } else { Spilled::No }
-        {
+        let spilled =
+            if may_spill { spill_input(&self.memory, &mut self.sessions, &self.pauses, id, rest) } else { Spilled::No };
+        match spilled {
             Spilled::No => {}
             Spilled::Yes => return false,
             Spilled::Full => {

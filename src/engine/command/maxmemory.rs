@@ -16,13 +16,13 @@ use super::table::Command;
 use crate::commands::spec::{Spec, flags, marks};
 use crate::engine::memory::Cause;
 use crate::engine::memory::{BULK_BYTES, Choice, MAX_BULK};
-use crate::engine::memory::{GARBAGE_BATCH, Memory};
+use crate::engine::memory::{DEFAULT_SLICE, GARBAGE_BATCH};
 use crate::engine::memory::{LARGE, is_large};
 use crate::engine::residency::Eviction;
 use crate::engine::residency::{Goal, Search};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::STORES_VALUES;
-use crate::memory::{UNCHECKED, Usage, largest_stored};
+use crate::memory::UNCHECKED;
 use crate::resp::{Args, Fault};
 
 /// Usage may exceed `maxmemory` by a sixteenth, which keeps the latency of small commands low.
@@ -36,9 +36,6 @@ const LARGE_WRITE_SLACK: usize = 4;
 /// beyond its slice.
 const BYTES_PER_EVICTION: usize = 400;
 
-/// Steps in a slice at the default `maxmemory-eviction-tenacity`. After as many, keys are evicted in bulk.
-const DEFAULT_SLICE: usize = 500;
-
 /// Examining this many keys, beyond the usual sample, counts as one more step of eviction.
 const KEYS_PER_STEP: usize = 32;
 
@@ -51,51 +48,6 @@ enum Room {
     Soon,
     /// Memory is over the limit, and no key can be evicted.
     None,
-}
-
-impl Memory {
-    /// A fast check for whether a command can skip the full admission check.
-    #[cfg_attr(feature = "fast-paths", inline(always))]
-    pub(crate) fn suffices(&self, command: &Command, args: Args) -> bool {
-        match self.source {
-            Some(_) if is_large(args) => false,
-            Some(source) if self.limit > 0 || command.needs.any => {
-                let usage = source();
-                let within = usage.used + self.unloaded <= self.limit || self.limit == 0;
-                within
-                    && !(usage.exhausted || self.over_since.is_some() || command.needs.any && self.may_run_out(usage))
-            }
-            _ => true,
-        }
-    }
-
-    /// Whether a small request could exhaust the heap, or take the room for loading a stored value.
-    #[inline(always)]
-    fn may_run_out(&self, usage: Usage) -> bool {
-        let nears_room_for_values = STORES_VALUES && usage.ungrown() - usage.ungrown() / 4 < largest_stored();
-        usage.exhausted || usage.is_close() || nears_room_for_values || self.has_long_forms && usage.is_tight()
-    }
-
-    /// The current and the total time over the limit, in milliseconds.
-    pub(in crate::engine) fn time_over(&self, now_us: i64) -> (i64, i64) {
-        let now = self.over_since.map_or(0, |since| now_us - since);
-        (now / 1000, (now + self.over_before) / 1000)
-    }
-
-    /// Sets `maxmemory-eviction-tenacity`, from 0 to 100. Redis converts it to a time: 50 µs per unit up to 10, and 15%
-    /// more for each further unit. This counts steps of about a microsecond instead, so that eviction is deterministic.
-    pub(crate) fn set_tenacity(&mut self, tenacity: usize) {
-        let mut steps = 50 * tenacity.min(10);
-        for _ in 10..tenacity {
-            steps += steps * 15 / 100;
-        }
-        self.slice = (steps != DEFAULT_SLICE).then_some(if tenacity >= 100 { usize::MAX } else { steps });
-    }
-
-    /// Whether eviction must continue at the next tick.
-    pub(crate) fn is_evicting(&self) -> bool {
-        self.evicting
-    }
 }
 
 impl Engine {

@@ -2,8 +2,11 @@
 //! and the room for loading them again. `residency` acts on them.
 
 use super::Memory;
+use crate::commands::spec::{Spec, flags, marks};
 use crate::keyspace::{Entry, Handle, Keyspace, STORES_VALUES, ValueRef};
 use crate::memory::{Need, UNCHECKED, largest_stored, lower_largest_stored};
+use crate::resp::Args;
+use std::ops::RangeInclusive;
 
 /// The cached values keep this fraction of the budget, as long as there are resident values to move out instead.
 pub(in crate::engine) const CACHE_SHARE: usize = 4;
@@ -22,6 +25,13 @@ pub(in crate::engine) const MAX_KEY: usize = UNCHECKED / 8;
 /// Even for tiny keys, these make up for the memory that `residency/oversized.rs` keeps free.
 const MEMORY_PER_KEY: usize = 200;
 
+/// Data that cannot leave memory keeps this fraction of `memoryLimit` free, or it would take whatever temporary needs evict.
+/// Half is for the journal, and the rest for a checkpoint and the margin of other writes.
+const FREE_SHARE: usize = 8;
+
+/// It also leaves this much for the buffers that do not depend on the limit: the compressor's, the log's and a merge's.
+const FIXED_BUFFERS: usize = 1 << 20;
+
 impl Memory {
     /// The memory that may be filled before values are moved out. The rest is left for requests, replies and snapshots.
     pub(in crate::engine) fn budget(&self) -> usize {
@@ -33,6 +43,27 @@ impl Memory {
     /// The host's target does not apply to unloaded chunks, because they take no memory yet.
     pub(in crate::engine) fn target_with_unloaded(&self) -> usize {
         self.target.unwrap_or(usize::MAX).saturating_add(self.unloaded)
+    }
+
+    /// Records the memory in use before a command's handler runs.
+    pub(in crate::engine) fn note_start(&mut self) {
+        if self.working_set.bytes() > 0 {
+            self.running.findings.used_at_start = self.data_bytes();
+        }
+    }
+
+    /// Updates the working set after a command, while its values are still in use.
+    pub(in crate::engine) fn note_use(&mut self, space: &Keyspace, spec: &Spec, args: Args) {
+        let has_changed = space.changes.dirty > 0 || !space.changes.effects.is_empty();
+        let written = if has_changed { args.size() } else { 0 };
+        let is_admitting = self.running.findings.joins_working_set && !spec.is_marked(marks::BULK);
+        if is_admitting || self.working_set.bytes() > 0 {
+            // A short command such as XREADGROUP can allocate much. Growth that goes unnoticed would count as data.
+            let allocated = self.data_bytes().abs_diff(self.running.findings.used_at_start);
+            let changed = if spec.has(flags::WRITE) { written.max(allocated) } else { written };
+            self.working_set.update(space, changed, is_admitting, self.max_storable());
+            self.fit_working_set_to_target(0);
+        }
     }
 
     /// Makes the working set leave room for `incoming` bytes within the host's target, a quarter of which is for other data.
@@ -179,6 +210,38 @@ impl Memory {
         self.max_stored().min(storage).min(if self.limit > 0 { self.limit } else { usize::MAX })
     }
 
+    /// The working space that data which cannot leave memory must keep free. It may always fill two thirds.
+    pub(in crate::engine) fn room_beside_immovable(&self) -> usize {
+        let limit = self.hard_limit();
+        (limit / FREE_SHARE + FIXED_BUFFERS).min(limit / 3)
+    }
+
+    /// The part of that which a small write needs: the journal's and its own margin. A checkpoint gives way to it.
+    pub(in crate::engine) fn min_working_space(&self) -> usize {
+        self.room_beside_immovable() / 3 * 2
+    }
+
+    /// The sizes of the oversized values that can move out after all. One that growth has allowed can be loaded again,
+    /// because the others can then leave memory in turn.
+    pub(in crate::engine) fn loadable_oversized(&self) -> RangeInclusive<usize> {
+        let storage = usize::try_from(self.storage_limit).unwrap_or(usize::MAX);
+        self.max_storable().saturating_add(1)..=storage.min(self.hard_limit() - self.room_beside_immovable())
+    }
+
+    /// The memory of the resident values that are too large to move out, if there are any.
+    pub(in crate::engine) fn oversized_bytes(&self, space: &mut Keyspace) -> Option<usize> {
+        let mut counted = Vec::new();
+        let mut bytes = 0;
+        space.visit_residents(&mut |key, entry| {
+            if entry.value_bytes(64) > self.max_storable() && !counted.contains(&key) {
+                counted.push(key);
+                bytes += entry.value_bytes(0);
+            }
+            true
+        });
+        (!counted.is_empty()).then_some(bytes)
+    }
+
     /// Whether the pages of a segment take no more keys.
     pub(in crate::engine) fn is_directory_full(&self, space: &Keyspace, position: usize) -> bool {
         space.page_table(position).is_some_and(|table| table.counts.keys as usize > self.capacity() / MEMORY_PER_KEY)
@@ -195,6 +258,11 @@ impl Memory {
             return 0;
         }
         space.bytes_worth_paging()
+    }
+
+    /// Whether more memory is in use than the host wants. Unloaded chunks do not count.
+    pub(in crate::engine) fn is_over_target(&self) -> bool {
+        self.storage_limit > 0 && self.target.is_some_and(|target| self.data_bytes() - self.unloaded > target)
     }
 
     /// Whether values should be moved out of memory.

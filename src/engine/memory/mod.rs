@@ -11,11 +11,12 @@
 
 mod accounting;
 mod budget;
+mod client_buffers;
 mod client_state;
 mod compaction;
 mod eviction;
 mod figures;
-mod loaded_values;
+mod limits;
 mod piece;
 mod removals;
 mod room;
@@ -23,11 +24,12 @@ mod rule;
 mod running;
 mod state;
 mod supply;
+mod working_set;
 
 pub(super) use budget::{CACHE_SHARE, MAX_KEY};
 pub(super) use eviction::{BULK_BYTES, Choice, MAX_BULK};
 pub(super) use figures::info;
-pub(super) use loaded_values::{MAX_MEMBERS, Member, WorkingSet};
+pub(super) use limits::DEFAULT_SLICE;
 pub(super) use piece::{Effort, UNWIELDY, relies_on_reserve};
 pub(super) use room::{LARGE, LISTED, add_largest_write, is_large, loads_library, registers, reply_bounds};
 pub(super) use rule::Cause;

@@ -1,7 +1,7 @@
 //! The state that the parts of memory management share.
 
-use super::loaded_values::WorkingSet;
 use super::running::Running;
+use super::working_set::WorkingSet;
 use crate::keyspace::{Handle, Keyspace};
 use crate::memory::{CompactableHeap, RESERVE, Usage};
 use crate::persist::{Persistence, Spill};

@@ -56,6 +56,11 @@ impl Relocate for Loading {
 }
 
 impl Replication {
+    /// The keyspace into which the master's snapshot is being loaded.
+    pub(in crate::engine) fn staged_keyspace(&mut self) -> Option<&mut Keyspace> {
+        Some(&mut self.loading().ok()?.space)
+    }
+
     pub(super) fn begin_loading(&mut self, keyspace: &Keyspace, line: &[u8]) -> bool {
         let Some(size) = line.strip_prefix(b"$") else { return false };
         let length = match size.strip_prefix(b"EOF:") {
@@ -118,8 +123,7 @@ impl Engine {
     fn store_loaded_values(&mut self) -> Result<(), String> {
         let mut compactions = 0..MAX_COMPACTIONS;
         loop {
-            let staged = &mut self.replication.loading()?.space;
-            let Err(error) = self.memory.offload_staged(&mut self.keyspace, staged) else { return Ok(()) };
+            let Err(error) = self.offload_staged() else { return Ok(()) };
             let can_retry = match error {
                 StoredError::NoMemory(needed) => self.make_room_to_load(needed, &mut compactions),
                 _ => false,

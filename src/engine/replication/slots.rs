@@ -52,9 +52,8 @@ pub(super) fn parse_slot_command(args: Args) -> Option<Result<Option<SlotSet>, F
 
 impl Engine {
     pub(super) fn delete_slots(&mut self, slots: &SlotSet) -> Result<(), Fault> {
-        let segments = (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS));
-        segments.clone().try_for_each(|segment| self.load_segment(segment))?;
-        for segment in segments {
+        self.load_chunks_of_slots(slots)?;
+        for segment in (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS)) {
             loop {
                 self.load_to_delete(segment, slots)?;
                 let entries = self.keyspace.database(0).segment(segment);

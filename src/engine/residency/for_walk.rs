@@ -2,16 +2,18 @@
 //! time, and displace nothing from the cache.
 //!
 //! A command that walks is marked `ALL_KEYS` or `WHOLE_KEYSPACE`, which loads every chunk before it runs. Other callers
-//! start with [`Engine::load_all_chunks`]. `crate::rdb::pages::walk` has the walks, which data commands use too. Iterating
-//! over a `Database` would miss the paged keys.
+//! start with [`Engine::load_all_chunks`] or [`Engine::load_chunks_of_slots`].
+//! `crate::rdb::pages::walk` has the walks, which data commands use too. Iterating over a `Database` would miss
+//! the paged keys.
 
 use super::shortage::Eviction;
+use crate::bytes::SlotSet;
 use crate::engine::Engine;
-use crate::keyspace::{ExportId, Keyspace, Reference};
+use crate::keyspace::{ExportId, Keyspace, Reference, SEGMENTS};
 use crate::memory::{Need, RESERVE, copy_sparing, push_sparing};
 use crate::rdb::StoredError;
 use crate::rdb::file::RangePiece;
-use crate::rdb::pages::{visit_all, walk};
+use crate::rdb::pages::{count_in_slots, to_fault, visit_all, walk};
 use crate::resp::Fault;
 
 impl Engine {
@@ -49,6 +51,19 @@ impl Engine {
             self.provide(Need::default().piece(bytes).piece(RESERVE), Eviction::NONE);
             provided = bytes;
         }
+    }
+
+    /// Loads the chunks that cover some slots of database 0.
+    pub(in crate::engine) fn load_chunks_of_slots(&mut self, slots: &SlotSet) -> Result<(), Fault> {
+        let mut segments = (0..SEGMENTS).filter(|&segment| slots.has_some(segment, SEGMENTS));
+        segments.try_for_each(|segment| self.load_segment(segment))
+    }
+
+    /// Counts the keys in some slots, whether they are in memory, in unloaded chunks or in pages.
+    pub fn count_keys_in_slots(&mut self, slots: &SlotSet) -> Result<usize, Fault> {
+        self.load_chunks_of_slots(slots)?;
+        let paged = count_in_slots(&self.keyspace, slots).map_err(to_fault)?;
+        Ok(self.keyspace.keys_in_slots(slots) + paged)
     }
 
     /// Completes a piece of a backup. It loads only the chunks that the piece covers.

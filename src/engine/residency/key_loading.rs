@@ -84,10 +84,10 @@ impl Engine {
                 result = self.check_new_key(db, key);
             }
         });
-        let wanted = std::mem::take(&mut self.keyspace.paging.wanted);
-        let must_take = self.keyspace.paging.must_take_wanted;
-        let result = result.and_then(|()| wanted.iter().try_for_each(|key| self.use_key(db, key, must_take, true)));
-        self.keyspace.paging.wanted = wanted;
+        let wanted = self.keyspace.lend_wanted_keys();
+        let result =
+            result.and_then(|()| wanted.keys().try_for_each(|key| self.use_key(db, key, wanted.must_take(), true)));
+        self.keyspace.return_wanted_keys(wanted);
         result.map(|()| before != (self.effects.last(), self.keyspace.stats.key_loads))
     }
 

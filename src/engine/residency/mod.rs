@@ -10,7 +10,7 @@
 //! | Work | Modules |
 //! | --- | --- |
 //! | The steps of loading | [`on_demand`] for chunks, [`key_loading`] for pages, [`value_loading`] for values |
-//! | Moving data out | [`offload`] for values, [`paging`] for keys, [`folding`] for parts. The [`working_set`] and [`oversized`] values stay |
+//! | Moving data out | [`offload`] for values, [`paging`] for keys, [`folding`] for parts. [`oversized`] values stay, as does the working set of `memory` |
 //! | Finding memory | [`shortage`], which unloads before it has `memory` evict or compact |
 //! | Limits of the store | [`storage_eviction`], [`full_store`] |
 //! | Upkeep | [`stored_values`], [`page_upkeep`], [`value_sweep`] |
@@ -34,7 +34,6 @@ mod storage_eviction;
 mod stored_values;
 mod value_loading;
 mod value_sweep;
-mod working_set;
 
 pub(super) use for_command::NotLoaded;
 pub(super) use for_key::KeyUse;

@@ -4,6 +4,7 @@
 //! Moving a value out is logged as a RESTORE of its reference. Only the log gets that effect: replicas have the value. A
 //! command that only overwrites keys with large values is logged in the same way, so that the values are written once.
 
+use super::paging::merge_staged;
 use super::state::is_within;
 use crate::commands::spec::{Spec, flags, marks};
 use crate::engine::Engine;
@@ -11,7 +12,7 @@ use crate::engine::memory::Memory;
 use crate::engine::memory::{CACHE_SHARE, MAX_KEY};
 use crate::engine::storage::effects::{LOG, restore_effect};
 use crate::keyspace::{Entry, Keyspace, Moves, Reference, Words};
-use crate::memory::{Need, can_allocate_block, copy_sparing, push_sparing};
+use crate::memory::{Need, can_allocate_block, copy_sparing, largest_stored, push_sparing};
 use crate::persist::Note;
 use crate::rdb::{StoredError, UNIT, store_value};
 use crate::resp::Args;
@@ -51,47 +52,31 @@ pub(in crate::engine) enum Goal {
     FreeMemory,
 }
 
-impl Memory {
-    /// The database and name of a key for [`Keyspace::cold_resident`].
-    fn coldest(
-        &self,
-        space: &mut Keyspace,
-        max_visits: usize,
-        accepts: &dyn Fn(&Entry, u32) -> bool,
-    ) -> Option<(usize, Vec<u8>)> {
-        let sizes = space.stored.folding_sizes();
-        let key = space.cold_resident(max_visits, &|key, entry, idle| {
-            let is_foldable = || sizes.is_some_and(|sizes| entry.is_foldable(sizes)) && entry.key().len() <= MAX_KEY;
-            !self.working_set.contains(key) && accepts(entry, idle) && (self.may_store(entry) || is_foldable())
-        })?;
-        let entry = space.entry_of(key, |entry| entry.is_large_resident())?;
-        Some((key.db(), copy_sparing(entry.key())?))
-    }
-
-    /// Moves the large values of a replica's next keyspace to the store of its current one, while memory is over its budget.
-    pub(in crate::engine) fn offload_staged(
-        &self,
-        owner: &mut Keyspace,
-        staged: &mut Keyspace,
-    ) -> Result<(), StoredError> {
-        while owner.stored.is_active() && self.is_over_budget() {
-            if owner.drop_cached() || owner.stored.limit() > 0 && owner.drop_copies() {
-                continue;
-            }
-            let found = (owner.stored.limit() > 0).then(|| self.coldest(staged, usize::MAX, &|_, _| true)).flatten();
-            let Some((db, key)) = found else {
-                if self.has_too_many_keys(staged) && self.merge_staged(owner, staged)? {
-                    continue;
-                }
-                break;
-            };
-            let reference = write_value(owner, Some(staged), db, &key)?;
-            // No key of the current keyspace refers to it. The parts of a root were counted as they were written.
-            owner.stored.update(|ledger| ledger.orphaned += u64::from(reference.length()));
-            staged.refer_to_stored(db, &key, reference, false);
+impl Goal {
+    /// The keys that a merge for this goal may move. Waiting for a snapshot would leave only short batches, each of which
+    /// writes a page for almost every key, so its copies may use the working space as long as there is enough.
+    fn moves(self, memory: &Memory) -> Moves {
+        if self == Goal::LessData && memory.free_bytes() > memory.min_working_space() {
+            return Moves::AllKeys;
         }
-        Ok(())
+        Moves::Uncopied
     }
+}
+
+/// The database and name of a key for [`Keyspace::cold_resident`].
+fn coldest(
+    memory: &Memory,
+    space: &mut Keyspace,
+    max_visits: usize,
+    accepts: &dyn Fn(&Entry, u32) -> bool,
+) -> Option<(usize, Vec<u8>)> {
+    let sizes = space.stored.folding_sizes();
+    let key = space.cold_resident(max_visits, &|key, entry, idle| {
+        let is_foldable = || sizes.is_some_and(|sizes| entry.is_foldable(sizes)) && entry.key().len() <= MAX_KEY;
+        !memory.working_set.contains(key) && accepts(entry, idle) && (memory.may_store(entry) || is_foldable())
+    })?;
+    let entry = space.entry_of(key, |entry| entry.is_large_resident())?;
+    Some((key.db(), copy_sparing(entry.key())?))
 }
 
 /// Writes the value of a key of `space` to the store of `owner`.
@@ -138,12 +123,35 @@ impl Engine {
             return true;
         }
         let is_worth_merging = self.may_move_out() && self.keyspace.bytes_worth_paging() > 0;
-        let moves = if is_worth_merging { self.memory.moves_for(goal) } else { Moves::NoKeys };
-        self.keyspace.paging.is_blocked_by_cut.set(false);
+        let moves = if is_worth_merging { goal.moves(&self.memory) } else { Moves::NoKeys };
+        let blocked_before = self.keyspace.merges_blocked_by_cuts();
         // Snapshots start over if they are all that keeps keys in memory.
         self.memory.storage_limit > 0 && self.shed_keys(moves)
-            || self.keyspace.paging.is_blocked_by_cut.get() && self.restart_snapshots()
+            || self.keyspace.merges_blocked_by_cuts() != blocked_before && self.restart_snapshots()
             || self.may_move_out() && self.is_crowded_by_oversized(goal) && self.move_out_oversized(0)
+    }
+
+    /// Moves the large values of a replica's next keyspace to the store of its current one, while memory is over its budget.
+    pub(in crate::engine) fn offload_staged(&mut self) -> Result<(), StoredError> {
+        let Engine { memory, keyspace: owner, replication, .. } = self;
+        let Some(staged) = replication.staged_keyspace() else { return Ok(()) };
+        while owner.stored.is_active() && memory.is_over_budget() {
+            if owner.drop_cached() || owner.stored.limit() > 0 && owner.drop_copies() {
+                continue;
+            }
+            let found = (owner.stored.limit() > 0).then(|| coldest(memory, staged, usize::MAX, &|_, _| true)).flatten();
+            let Some((db, key)) = found else {
+                if memory.has_too_many_keys(staged) && merge_staged(memory, owner, staged)? {
+                    continue;
+                }
+                break;
+            };
+            let reference = write_value(owner, Some(staged), db, &key)?;
+            // No key of the current keyspace refers to it. The parts of a root were counted as they were written.
+            owner.stored.update(|ledger| ledger.orphaned += u64::from(reference.length()));
+            staged.refer_to_stored(db, &key, reference, false);
+        }
+        Ok(())
     }
 
     /// Lends the unused part of the budget to the cache of parts, unless a replica's snapshot may need it for copies and output.
@@ -160,9 +168,16 @@ impl Engine {
         self.keyspace.stored.part_store().is_some_and(PartStore::return_memory)
     }
 
+    /// Whether the oversized values and the fixed memory leave too little for small keys to pass through, and so are in the
+    /// way of this goal. Other data that cannot leave memory does not count: it would take their place for good.
     fn is_crowded_by_oversized(&mut self, goal: Goal) -> bool {
-        let fixed = self.levels(true).fixed;
-        self.memory.is_crowded_by_oversized(&mut self.keyspace, fixed, goal)
+        let fixed = self.levels(true).fixed + self.keyspace.page_table_bytes();
+        let Engine { memory, keyspace, .. } = self;
+        let Some(oversized) = memory.oversized_bytes(keyspace) else { return false };
+        let bytes = fixed + oversized;
+        let exceeds_maxmemory = memory.limit > 0 && bytes > memory.limit - memory.room_for_keys() / 2;
+        let wanted = bytes.saturating_add(largest_stored()).saturating_add(memory.min_working_space());
+        exceeds_maxmemory || goal == Goal::FreeMemory && wanted > memory.allocatable()
     }
 
     /// Frees the copies that snapshots hold, which then start over. Returns whether any was running.
@@ -176,7 +191,7 @@ impl Engine {
         let position = self.persist.snapshots.position();
         let is_held_back = position.is_some() && position == self.residency.merge_failed_at;
         let may_merge = self.may_move_out() && !is_held_back && !self.space_check.is_short;
-        let moves = if may_merge { self.memory.moves_for(goal) } else { Moves::NoKeys };
+        let moves = if may_merge { goal.moves(&self.memory) } else { Moves::NoKeys };
         self.memory.has_too_many_keys(&self.keyspace) && self.shed_keys(moves)
     }
 
@@ -350,7 +365,8 @@ impl Engine {
     }
 
     fn move_out_one(&mut self, max_visits: usize, accepts: &dyn Fn(&Entry, u32) -> bool) -> bool {
-        let found = self.may_move_out().then(|| self.memory.coldest(&mut self.keyspace, max_visits, accepts)).flatten();
+        let found =
+            self.may_move_out().then(|| coldest(&self.memory, &mut self.keyspace, max_visits, accepts)).flatten();
         found.is_some_and(|(db, key)| self.move_out(db, &key))
     }
 

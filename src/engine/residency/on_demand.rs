@@ -245,25 +245,6 @@ impl Persistence {
     }
 }
 
-impl Memory {
-    /// Gives `maxmemory` the current size of the unloaded keys.
-    pub(in crate::engine) fn count_unloaded(&mut self, persist: &Persistence) {
-        self.unloaded = persist.on_demand.as_ref().map_or(0, |state| state.unloaded_size());
-    }
-
-    /// Whether a write would bring a partly loaded database near the memory limit. Everything should be loaded first.
-    /// If that fails, the write can still run as long as its own keys can be loaded.
-    pub(in crate::engine) fn would_near_limit(&self, persist: &Persistence, args: Args) -> bool {
-        let unloaded = self.unloaded;
-        let excess = persist.on_demand.as_ref().map_or(0, OnDemand::loading_excess);
-        let is_near_limit = |usage: Usage| {
-            let size = usage.used.saturating_add(unloaded).saturating_add(excess).saturating_add(3 * args.size());
-            size > OnDemand::max_partial_size(usage.limit.saturating_add(unloaded))
-        };
-        unloaded > 0 && self.usage().is_some_and(is_near_limit)
-    }
-}
-
 /// Picks a random unloaded chunk, each as likely as its weight. Returns `None` if all weights are 0.
 fn pick_unloaded(keyspace: &mut Keyspace, persist: &Persistence, weight: &dyn Fn(&Summary) -> u64) -> Option<usize> {
     let (state, lot) = (persist.on_demand.as_ref()?, keyspace.rng.next_u64());
@@ -331,7 +312,7 @@ impl Engine {
     }
 
     /// Loads the segment at a position, if it is not loaded.
-    pub fn load_segment(&mut self, position: usize) -> Result<(), Fault> {
+    pub(super) fn load_segment(&mut self, position: usize) -> Result<(), Fault> {
         let state = self.persist.on_demand.as_ref().filter(|_| self.keyspace.tracker.is_unloaded(position));
         state.and_then(|state| state.chunk_at(position)).map_or(Ok(()), |index| self.load_chunk(index))
     }

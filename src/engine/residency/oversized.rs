@@ -10,56 +10,10 @@ use super::paging::TAG_FULL;
 use crate::commands::spec::{Spec, flags, marks};
 use crate::engine::memory::LARGE;
 use crate::engine::memory::MAX_BULK;
-use crate::engine::memory::Memory;
 use crate::engine::{Engine, SessionId};
-use crate::keyspace::{Keyspace, STORES_VALUES, position_of};
-use crate::memory::{is_margin_waived, largest_stored};
+use crate::keyspace::{STORES_VALUES, position_of};
+use crate::memory::is_margin_waived;
 use crate::resp::{Args, Fault};
-use std::ops::RangeInclusive;
-
-/// Data that cannot leave memory keeps this fraction of `memoryLimit` free, or it would take whatever temporary needs evict.
-/// Half is for the journal, and the rest for a checkpoint and the margin of other writes.
-const FREE_SHARE: usize = 8;
-
-/// It also leaves this much for the buffers that do not depend on the limit: the compressor's, the log's and a merge's.
-const FIXED_BUFFERS: usize = 1 << 20;
-
-impl Memory {
-    /// The working space that data which cannot leave memory must keep free. It may always fill two thirds.
-    fn room_beside_immovable(&self) -> usize {
-        let limit = self.hard_limit();
-        (limit / FREE_SHARE + FIXED_BUFFERS).min(limit / 3)
-    }
-
-    /// The part of that which a small write needs: the journal's and its own margin. A checkpoint gives way to it.
-    pub(super) fn min_working_space(&self) -> usize {
-        self.room_beside_immovable() / 3 * 2
-    }
-
-    /// The sizes of the oversized values that can move out after all. One that growth has allowed can be loaded again,
-    /// because the others can then leave memory in turn.
-    pub(super) fn loadable_oversized(&self) -> RangeInclusive<usize> {
-        let storage = usize::try_from(self.storage_limit).unwrap_or(usize::MAX);
-        self.max_storable().saturating_add(1)..=storage.min(self.hard_limit() - self.room_beside_immovable())
-    }
-
-    /// Whether the oversized values and the `fixed` memory leave too little for small keys to pass through, and so are in the
-    /// way of this goal. Other data that cannot leave memory does not count: it would take their place for good.
-    pub(super) fn is_crowded_by_oversized(&self, space: &mut Keyspace, fixed: usize, goal: Goal) -> bool {
-        let mut counted = Vec::new();
-        let mut bytes = fixed + space.page_table_bytes();
-        space.visit_residents(&mut |key, entry| {
-            if entry.value_bytes(64) > self.max_storable() && !counted.contains(&key) {
-                counted.push(key);
-                bytes += entry.value_bytes(0);
-            }
-            true
-        });
-        let exceeds_maxmemory = self.limit > 0 && bytes > self.limit - self.room_for_keys() / 2;
-        let wanted = bytes.saturating_add(largest_stored()).saturating_add(self.min_working_space());
-        !counted.is_empty() && (exceeds_maxmemory || goal == Goal::FreeMemory && wanted > self.allocatable())
-    }
-}
 
 /// The refusal of such a write. A `Fault::Text` would be retried.
 pub(in crate::engine) fn refusal(limit: &str) -> Fault {

@@ -1,7 +1,6 @@
 //! Frees the memory of small keys when `maxstorage` is set, by dropping copies and by merging resident keys into pages.
 //! `keyspace::pages` explains these states, and `offload.rs` decides when keys go instead of large values.
 
-use super::offload::Goal;
 use crate::engine::Engine;
 use crate::engine::memory::Memory;
 use crate::engine::storage::effects::unlogged_page_bytes;
@@ -14,51 +13,35 @@ use crate::rdb::pages::{MAX_NAME_BYTES, describe, merge, release_dead_pages};
 pub(in crate::engine) const TAG_FULL: &str =
     "OOM too many keys have the same hash tag to move to storage, and memory is full";
 
-impl Memory {
-    /// Whether more memory is in use than the host wants. Unloaded chunks do not count.
-    pub(super) fn is_over_target(&self) -> bool {
-        self.storage_limit > 0 && self.target.is_some_and(|target| self.data_bytes() - self.unloaded > target)
-    }
-
-    /// The keys that a merge for this goal may move. Waiting for a snapshot would leave only short batches, each of which
-    /// writes a page for almost every key, so its copies may use the working space as long as there is enough.
-    pub(super) fn moves_for(&self, goal: Goal) -> Moves {
-        if goal == Goal::LessData && self.free_bytes() > self.min_working_space() {
-            return Moves::AllKeys;
-        }
-        Moves::Uncopied
-    }
-
-    /// The next segment that has `min_keys` resident keys, and can take them.
-    fn next_to_merge(&self, space: &mut Keyspace, min_keys: usize, left: &mut usize) -> Option<usize> {
-        loop {
-            let position = space.next_to_merge(min_keys, left)?;
-            if !self.is_directory_full(space, position) {
-                return Some(position);
-            }
+/// The next segment that has `min_keys` resident keys, and can take them.
+fn next_to_merge(memory: &Memory, space: &mut Keyspace, min_keys: usize, left: &mut usize) -> Option<usize> {
+    loop {
+        let position = space.next_to_merge(min_keys, left)?;
+        if !memory.is_directory_full(space, position) {
+            return Some(position);
         }
     }
+}
 
-    /// Merges keys of a replica's next keyspace into the store of its current one. Returns whether any have left memory.
-    pub(super) fn merge_staged(&self, owner: &mut Keyspace, staged: &mut Keyspace) -> Result<bool, StoredError> {
-        let mut left = staged.databases() * SEGMENTS;
-        let min_keys = staged.mean_batch();
-        while let Some(position) = self.next_to_merge(staged, min_keys, &mut left) {
-            let size = |space: &Keyspace| space.page_table(position).map_or(0, |table| table.counts.stored_bytes);
-            let before = size(staged);
-            std::mem::swap(&mut owner.stored, &mut staged.stored);
-            let merged = merge(staged, position, Moves::AllKeys);
-            std::mem::swap(&mut owner.stored, &mut staged.stored);
-            // No table of the current keyspace refers to the pages, and only a snapshot will.
-            owner.count_paged();
-            owner.stored.update(|ledger| ledger.orphaned += size(staged).saturating_sub(before));
-            staged.take_table_changes();
-            if !merged?.is_empty() {
-                return Ok(true);
-            }
+/// Merges keys of a replica's next keyspace into the store of its current one. Returns whether any have left memory.
+pub(super) fn merge_staged(memory: &Memory, owner: &mut Keyspace, staged: &mut Keyspace) -> Result<bool, StoredError> {
+    let mut left = staged.databases() * SEGMENTS;
+    let min_keys = staged.mean_batch();
+    while let Some(position) = next_to_merge(memory, staged, min_keys, &mut left) {
+        let size = |space: &Keyspace| space.page_table(position).map_or(0, |table| table.counts.stored_bytes);
+        let before = size(staged);
+        std::mem::swap(&mut owner.stored, &mut staged.stored);
+        let merged = merge(staged, position, Moves::AllKeys);
+        std::mem::swap(&mut owner.stored, &mut staged.stored);
+        // No table of the current keyspace refers to the pages, and only a snapshot will.
+        owner.count_paged();
+        owner.stored.update(|ledger| ledger.orphaned += size(staged).saturating_sub(before));
+        staged.take_table_changes();
+        if !merged?.is_empty() {
+            return Ok(true);
         }
-        Ok(false)
     }
+    Ok(false)
 }
 
 impl Engine {
@@ -91,7 +74,7 @@ impl Engine {
     fn merge_next(&mut self, min_keys: usize, moves: Moves) -> Option<bool> {
         let mut left = self.keyspace.databases() * SEGMENTS;
         loop {
-            let position = self.memory.next_to_merge(&mut self.keyspace, min_keys, &mut left)?;
+            let position = next_to_merge(&self.memory, &mut self.keyspace, min_keys, &mut left)?;
             match self.merge_segment(position, moves) {
                 Ok(0) | Err(StoredError::Corrupt) => {}
                 result => return Some(result.is_ok()),
@@ -148,7 +131,7 @@ impl Engine {
             return Err(StoredError::NoMemory(persist.log.buffer.as_ref().map_or(logged, |log| log.growth(logged))));
         }
         let names = merge(keyspace, position, moves)?;
-        if keyspace.paging.must_log {
+        if keyspace.must_log_pages() {
             effects.log_pages((keyspace, persist, table), Some((position / SEGMENTS, &names)));
         }
         Ok(names.len())

@@ -90,8 +90,8 @@ impl Engine {
     pub(in crate::engine) fn assert_residency(&self) {
         let Engine { keyspace, memory, persist, .. } = self;
         debug_assert!(keyspace.keys_in_use().is_empty(), "only a running command keeps values from moving out");
-        debug_assert!(keyspace.paging.wanted.is_empty(), "a command's undeclared keys end with it");
-        debug_assert!(keyspace.paging.taken.is_empty(), "a key that has left its page is logged with that change");
+        debug_assert!(!keyspace.has_wanted_keys(), "a command's undeclared keys end with it");
+        debug_assert!(keyspace.taken_keys().is_empty(), "a key that has left its page is logged with that change");
         debug_assert!(keyspace.changes.unfolded.is_empty(), "a handler's splices are logged ahead of its effects");
         debug_assert_eq!(
             memory.unloaded,
@@ -102,7 +102,7 @@ impl Engine {
 
     /// The effects of a change must be logged before its result, or a replay would apply them twice.
     pub(in crate::engine) fn may_move_out(&self) -> bool {
-        self.keyspace.changes.is_recorded() && self.keyspace.paging.taken.is_empty() && self.is_store_writable()
+        self.keyspace.changes.is_recorded() && self.keyspace.taken_keys().is_empty() && self.is_store_writable()
     }
 
     pub(in crate::engine) fn is_store_writable(&self) -> bool {

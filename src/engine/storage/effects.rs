@@ -250,7 +250,7 @@ impl Engine {
     /// Logs the keys that have left their pages, which must precede the effects on them.
     #[inline(always)]
     pub(in crate::engine) fn record_pages(&mut self) {
-        if crate::keyspace::STORES_VALUES && self.keyspace.paging.must_log {
+        if self.keyspace.must_log_pages() {
             self.make_room_for_effects(unlogged_page_bytes(&self.keyspace));
             self.effects.log_pages((&mut self.keyspace, &mut self.persist, &self.table), None);
         }
@@ -260,7 +260,7 @@ impl Engine {
     /// the first one if it is spliced. `deletes_keys` says that the command does nothing but delete whole keys.
     #[inline(never)]
     pub(in crate::engine) fn record(&mut self, db: usize, args: Option<Words>, deletes_keys: bool) {
-        if crate::keyspace::STORES_VALUES && self.keyspace.paging.must_log {
+        if self.keyspace.must_log_pages() {
             // The page tables record a part of these changes.
             self.effects.begin_unit();
             self.record_pages();

@@ -6,7 +6,7 @@
 use crate::commands::{Handled, Outcome, TimeoutReply, Wait};
 use crate::engine::features::blocking::StoreWait;
 use crate::engine::host::services::HostError;
-use crate::engine::{Call, Engine, EngineHandler, Memory, Replication, SessionId, Sessions};
+use crate::engine::{Call, Engine, EngineHandler, Replication, SessionId, Sessions};
 use crate::keyspace::Keyspace;
 use crate::persist::{Erase, Goal, Persistence, Reason};
 use crate::resp::Fault;
@@ -194,14 +194,6 @@ impl Sessions {
     }
 }
 
-impl Memory {
-    /// Records that the store is empty, so no keys are left to load. Nothing is written until the next change.
-    pub fn make_store_dormant(&mut self, persist: &mut Persistence, keyspace: &mut Keyspace) {
-        persist.become_dormant(keyspace);
-        self.count_unloaded(persist);
-    }
-}
-
 impl Engine {
     /// Unblocks the commands whose snapshot or log is done. A session that polls for its reply is served only if it is
     /// `asking`.
@@ -253,6 +245,12 @@ impl Engine {
         }
     }
 
+    /// Records that the store is empty, so no keys are left to load. Nothing is written until the next change.
+    pub fn make_store_dormant(&mut self) {
+        self.persist.become_dormant(&mut self.keyspace);
+        self.memory.count_unloaded(&self.persist);
+    }
+
     /// Records that the store is empty or about to be, and empties memory too: all databases, the slow log, and with
     /// `libraries` the functions. Returns false and does nothing while a script is between two slices.
     pub fn clear_store(&mut self, libraries: bool) -> bool {
@@ -261,7 +259,7 @@ impl Engine {
         }
         // The first call frees the data that is waiting to be written, and the second keeps the flush itself from being
         // stored.
-        self.memory.make_store_dormant(&mut self.persist, &mut self.keyspace);
+        self.make_store_dormant();
         self.run_internal(&[b"FLUSHALL", b"SYNC"]);
         if libraries && !self.keyspace.libraries.is_empty() {
             self.run_internal(&[b"FUNCTION", b"FLUSH"]);
@@ -272,7 +270,7 @@ impl Engine {
             self.replication.drop_master_link(&mut self.sessions, &self.config, self.keyspace.now());
             self.forget_history();
         }
-        self.memory.make_store_dormant(&mut self.persist, &mut self.keyspace);
+        self.make_store_dormant();
         self.serve_store_waits(None);
         self.finish();
         true

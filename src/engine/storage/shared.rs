@@ -195,14 +195,13 @@ impl Shared {
     }
 }
 
-impl Memory {
-    /// Whether a tick within a draft may find keys to expire or to evict.
-    pub fn has_removals_due(&self, keyspace: &Keyspace) -> bool {
-        self.is_evicting() || (0..keyspace.databases()).any(|db| keyspace.database(db).soonest() <= keyspace.now())
-    }
-}
-
 impl Engine {
+    /// Whether a tick within a draft may find keys to expire or to evict.
+    pub fn has_removals_due(&self) -> bool {
+        let Engine { memory, keyspace, .. } = self;
+        memory.is_evicting() || (0..keyspace.databases()).any(|db| keyspace.database(db).soonest() <= keyspace.now())
+    }
+
     /// Starts a draft, and serves the blocked clients that have received data from the log or have timed out.
     pub fn begin_draft(&mut self) {
         let Engine { shared, keyspace, .. } = self;

@@ -37,6 +37,25 @@ impl PageTable {
     }
 }
 
+/// The keys that a handler has asked for, beyond those that its command declares.
+#[derive(Default)]
+pub struct WantedKeys {
+    keys: Vec<Vec<u8>>,
+    must_take: bool,
+}
+
+impl WantedKeys {
+    /// Their names.
+    pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.keys.iter().map(Vec::as_slice)
+    }
+
+    /// Whether they must become resident, because the command stores a result that depends on them.
+    pub fn must_take(&self) -> bool {
+        self.must_take
+    }
+}
+
 impl Keyspace {
     /// The number of copies.
     pub fn copy_count(&self) -> usize {
@@ -91,8 +110,7 @@ impl Keyspace {
             self.stored.spare_taken(reference);
             self.note_large(place);
         }
-        self.paging.must_log = true;
-        self.update_page_table(position, &mut |table| {
+        self.commit_page_table(position, &mut |table| {
             table.counts = table.counts.minus(&counts);
             table.dead_bytes = table.dead_bytes.saturating_add(info.traits.bytes.into());
             table.amend(info.index, info.traits.bytes.into());
@@ -116,6 +134,31 @@ impl Keyspace {
         }
     }
 
+    /// The keys that were taken since the tables were logged, as they were then, each with its database.
+    pub fn taken_keys(&self) -> &[(usize, Entry)] {
+        &self.paging.taken
+    }
+
+    /// Removes and returns [`Keyspace::taken_keys`], for the log.
+    pub fn drain_taken_keys(&mut self) -> Vec<(usize, Entry)> {
+        std::mem::take(&mut self.paging.taken)
+    }
+
+    /// Whether the running command has asked for keys with [`Keys::want_key`].
+    pub fn has_wanted_keys(&self) -> bool {
+        !self.paging.wanted.keys.is_empty()
+    }
+
+    /// Hands out the wanted keys while they are loaded. They go back with [`Keyspace::return_wanted_keys`].
+    pub fn lend_wanted_keys(&mut self) -> WantedKeys {
+        std::mem::take(&mut self.paging.wanted)
+    }
+
+    /// Takes the wanted keys back, so that the next attempt of the command pins them too.
+    pub fn return_wanted_keys(&mut self, wanted: WantedKeys) {
+        self.paging.wanted = wanted;
+    }
+
     /// Replaces the pinned keys, which stay in memory. The error is the size of an allocation that failed.
     pub fn pin_keys(&mut self, visit: impl FnOnce(&mut dyn FnMut(&[u8]))) -> Result<(), usize> {
         let super::Paging { pinned, wanted, .. } = &mut self.paging;
@@ -126,7 +169,7 @@ impl Keyspace {
             _ = push_sparing(pinned, crate::bytes::hash_bytes(self.seed, key));
         };
         visit(&mut pin);
-        wanted.iter().for_each(|key| pin(key));
+        wanted.keys().for_each(&mut pin);
         let bytes = count * size_of::<u64>();
         if pinned.len() < count || !is_room_for(bytes) {
             pinned.clear();
@@ -149,9 +192,9 @@ impl Keyspace {
             self.paging.pinned_for_queue = Vec::new();
         }
         self.paging.pinned.clear();
-        if self.paging.pinned.capacity() > USUAL_KEYS || !self.paging.wanted.is_empty() {
+        if self.paging.pinned.capacity() > USUAL_KEYS || self.has_wanted_keys() {
             self.paging.pinned = Vec::new();
-            self.paging.wanted = Vec::new();
+            self.paging.wanted = WantedKeys::default();
         }
     }
 
@@ -278,8 +321,8 @@ impl Keys<'_> {
         if !may_be_paged || paging.pinned.binary_search(&hash).is_ok() {
             return true;
         }
-        paging.must_take_wanted = is_stored;
-        _ = copy_sparing(key).and_then(|key| push_sparing(&mut paging.wanted, key));
+        paging.wanted.must_take = is_stored;
+        _ = copy_sparing(key).and_then(|key| push_sparing(&mut paging.wanted.keys, key));
         false
     }
 }

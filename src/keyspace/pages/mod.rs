@@ -18,7 +18,7 @@ mod residents;
 mod staging;
 mod table;
 
-pub use copies::CopyInfo;
+pub use copies::{CopyInfo, WantedKeys};
 pub use residents::Moves;
 pub use table::{Blob, Counts, PageTable, Traits};
 
@@ -26,7 +26,7 @@ use super::segment_set::SegmentSet;
 use super::{Database, Entry, Keyspace, SEGMENTS, STORES_VALUES};
 use crate::bytes::key_slot;
 use crate::memory::{Mover, Relocate, room_for};
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, Ref, RefCell};
 
 /// The position after the last [`order_of`].
 pub const ORDER_END: u64 = 1 << 32;
@@ -64,11 +64,20 @@ pub struct DatabasePages {
     untidy: SegmentSet,
 }
 
+/// What a stored [`Blob`] contains.
+#[derive(Clone, Copy)]
+pub enum BlobKind {
+    /// The list of a segment's pages.
+    Directory,
+    /// The records of keys.
+    Page,
+}
+
 /// The state of paging that belongs to no database.
 #[derive(Default)]
-pub struct Paging {
+pub(super) struct Paging {
     /// The directory and the page that were read last, each with its ID.
-    pub last_read: RefCell<[(u64, Vec<u8>); 2]>,
+    last_read: RefCell<[(u64, Vec<u8>); 2]>,
     /// The sorted hashes of the running command's keys.
     pinned: Vec<u64>,
     /// The same for all keys that its transaction writes.
@@ -76,15 +85,13 @@ pub struct Paging {
     /// In test builds, the hash of the last key that was looked for in the pages.
     consulted: u64,
     /// The keys that its handler has asked for, beyond the declared ones.
-    pub wanted: Vec<Vec<u8>>,
-    /// It stores a result that depends on those.
-    pub must_take_wanted: bool,
+    wanted: WantedKeys,
     /// The keys that were taken since the tables were logged, as they were then, each with its database.
-    pub taken: Vec<(usize, Entry)>,
+    taken: Vec<(usize, Entry)>,
     /// The tables must be logged before the next effect. Changes to access history alone can wait.
-    pub must_log: bool,
-    /// A merge has left a key in memory, because a cut would have copied it.
-    pub is_blocked_by_cut: Cell<bool>,
+    must_log: bool,
+    /// How often a merge has left keys in memory, because a cut would have copied them. It wraps around.
+    blocked_by_cuts: Cell<u32>,
     /// The positions at which merging and dropping continue.
     next_merge: usize,
     next_drop: usize,
@@ -188,6 +195,40 @@ impl Keyspace {
         } else {
             super::unloaded::earliest(pages.next_expiry, table.next_expiry)
         };
+    }
+
+    /// Changes a table in a way that must be logged before the next effect.
+    pub fn commit_page_table(&mut self, position: usize, change: &mut dyn FnMut(&mut PageTable)) {
+        self.update_page_table(position, change);
+        self.paging.must_log = true;
+    }
+
+    /// Has the access history of paged keys logged before the next effect. Otherwise it waits for another change to the tables.
+    pub fn commit_page_history(&mut self) {
+        self.paging.must_log |= self.has_pages();
+    }
+
+    /// Whether [`Keyspace::take_table_changes`] must be logged before the next effect.
+    #[inline(always)]
+    pub fn must_log_pages(&self) -> bool {
+        STORES_VALUES && self.paging.must_log
+    }
+
+    /// The contents of a directory or a page. `read` is called unless it is the last of its kind that was read.
+    pub fn cached_blob<E>(
+        &self,
+        blob: Blob,
+        kind: BlobKind,
+        read: impl FnOnce() -> Result<Vec<u8>, E>,
+    ) -> Result<Ref<'_, [u8]>, E> {
+        let cache = &self.paging.last_read;
+        if cache.borrow()[kind as usize].0 != blob.id {
+            let last = &mut cache.borrow_mut()[kind as usize];
+            // The old contents are freed first, so that the new ones can take their memory.
+            *last = Default::default();
+            *last = (blob.id, read()?);
+        }
+        Ok(Ref::map(cache.borrow(), |cache| cache[kind as usize].1.as_slice()))
     }
 
     /// Counts the paged keys again, after whole databases have been replaced.

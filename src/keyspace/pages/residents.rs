@@ -169,11 +169,16 @@ impl Keyspace {
         residents.max_by_key(bytes).filter(|entry| bytes(entry) > RESERVE)
     }
 
+    /// A counter that changes whenever a merge leaves keys in memory, because a cut would have copied them.
+    pub fn merges_blocked_by_cuts(&self) -> u32 {
+        self.paging.blocked_by_cuts.get()
+    }
+
     /// The keys for a merge, in order.
     pub fn keys_to_merge(&self, position: usize, moves: Moves) -> Result<Batch<'_>, usize> {
         // The store's snapshot arrives soon. Until then, only the few new keys could move, at the cost of a page for each.
         if moves == Moves::Uncopied && self.tracker.is_awaited_by_snapshot(position) {
-            self.paging.is_blocked_by_cut.set(true);
+            self.paging.blocked_by_cuts.update(|count| count.wrapping_add(1));
             return Ok(Vec::new());
         }
         let db = position / SEGMENTS;
@@ -190,7 +195,7 @@ impl Keyspace {
             }
             let is_blocked = moves == Moves::Uncopied && self.tracker.would_copy(db, key.place);
             if is_blocked {
-                self.paging.is_blocked_by_cut.set(true);
+                self.paging.blocked_by_cuts.update(|count| count.wrapping_add(1));
             }
             !is_blocked
         };

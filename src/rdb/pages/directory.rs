@@ -9,8 +9,8 @@
 //! A page covers the orders up to those of the next one. Its ID is 0 once all its records are dead and it is deleted.
 
 use super::record::Record;
-use super::{Kind, Outcome, read};
-use crate::keyspace::{Blob, Keyspace, ORDER_END, PageTable};
+use super::{Outcome, read};
+use crate::keyspace::{Blob, BlobKind, Keyspace, ORDER_END, PageTable};
 use crate::rdb::StoredError;
 use std::ops::Range;
 
@@ -66,7 +66,7 @@ impl Directory {
     }
 
     pub(super) fn of(space: &Keyspace, table: &PageTable) -> Outcome<Self> {
-        Self::parse(read(space, table.directory, Kind::Directory)?, table).ok_or(StoredError::Corrupt)
+        Self::parse(read(space, table.directory, BlobKind::Directory)?, table).ok_or(StoredError::Corrupt)
     }
 
     fn parse(mut bytes: Vec<u8>, table: &PageTable) -> Option<Self> {
@@ -148,7 +148,7 @@ impl Directory {
         if self.words(page).iter().all(|word| word[3] == 0) {
             return Ok(Vec::new());
         }
-        let bytes = read(space, page.blob, Kind::Page)?;
+        let bytes = read(space, page.blob, BlobKind::Page)?;
         let mut rest = &bytes[..];
         let is_valid = page.records.clone().all(|_| Record::take(&mut rest).is_some()) && rest.is_empty();
         is_valid.then_some(bytes).ok_or(StoredError::Corrupt)

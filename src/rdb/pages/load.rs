@@ -102,8 +102,7 @@ pub fn load_due(space: &mut Keyspace, position: usize) -> Outcome<Names> {
         }
     }
     if names.is_empty() {
-        space.update_page_table(position, &mut |table| directory.amend_expiry(table, number, next_expiry));
-        space.paging.must_log = true;
+        space.commit_page_table(position, &mut |table| directory.amend_expiry(table, number, next_expiry));
     }
     Ok(names)
 }

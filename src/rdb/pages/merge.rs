@@ -175,7 +175,7 @@ impl Output {
         let old_directory = space.page_table(position).map(|table| table.directory);
         let next = &self.table;
         space.stored.note_new_pages();
-        space.update_page_table(position, &mut |table| {
+        space.commit_page_table(position, &mut |table| {
             table.replace_directory(next.directory);
             table.counts = Counts { stored_bytes: next.directory.length.into(), ..table.counts }.plus(&next.counts);
             table.dead_bytes = next.dead_bytes;
@@ -183,7 +183,6 @@ impl Output {
             table.slots |= next.slots;
             table.copies.iter_mut().zip(&self.copy_indexes).for_each(|(copy, &index)| copy.index = index);
         });
-        space.paging.must_log = true;
         self.replaced.iter().copied().chain(old_directory).for_each(|blob| space.release_blob(blob));
         self.names.iter().for_each(|key| space.remove_merged(position / SEGMENTS, key));
     }
@@ -243,8 +242,7 @@ pub fn release_dead_pages(space: &mut Keyspace, position: usize) -> Outcome<()> 
     let directory = Directory::at(space, position)?;
     for (number, page) in directory.all().enumerate() {
         if page.blob.exists() && directory.live_count(&page) == 0 {
-            space.update_page_table(position, &mut |table| directory.amend_deleted(table, number));
-            space.paging.must_log = true;
+            space.commit_page_table(position, &mut |table| directory.amend_deleted(table, number));
             space.release_blob(page.blob);
         }
     }

@@ -28,7 +28,7 @@ pub use walk::{
 use super::StoredError;
 use crate::bytes::append_zeros;
 use crate::bytes::xxh3::xxh3;
-use crate::keyspace::{Blob, Keyspace};
+use crate::keyspace::{Blob, BlobKind, Keyspace};
 use crate::memory::{copy_sparing, room_for};
 use crate::resp::Fault;
 
@@ -37,21 +37,13 @@ const CHECKSUM: usize = 8;
 type Outcome<T> = Result<T, StoredError>;
 
 /// The two kinds of stored objects. The last one of each is cached, because a lookup is often repeated at once.
-#[derive(Clone, Copy)]
-enum Kind {
-    Directory,
-    Page,
-}
-
 fn checksum(id: u64, contents: &[u8]) -> [u8; CHECKSUM] {
     (xxh3(contents) ^ id).to_le_bytes()
 }
 
-fn read(space: &Keyspace, blob: Blob, kind: Kind) -> Outcome<Vec<u8>> {
+fn read(space: &Keyspace, blob: Blob, kind: BlobKind) -> Outcome<Vec<u8>> {
     let no_memory = || StoredError::NoMemory(2 * blob.length as usize);
-    let last = &mut space.paging.last_read.borrow_mut()[kind as usize];
-    if last.0 != blob.id {
-        *last = Default::default();
+    let contents = space.cached_blob(blob, kind, || {
         let mut bytes = room_for(blob.length as usize).ok_or_else(no_memory)?;
         let disk = space.stored.disk().ok_or(StoredError::Corrupt)?;
         append_zeros(&mut bytes, blob.length as usize);
@@ -60,9 +52,9 @@ fn read(space: &Keyspace, blob: Blob, kind: Kind) -> Outcome<Vec<u8>> {
             return Err(StoredError::Corrupt);
         }
         bytes.truncate(bytes.len() - CHECKSUM);
-        *last = (blob.id, bytes);
-    }
-    copy_sparing(&last.1).ok_or_else(no_memory)
+        Ok(bytes)
+    })?;
+    copy_sparing(&contents).ok_or_else(no_memory)
 }
 
 fn write(space: &Keyspace, id: u64, contents: &[u8]) -> Outcome<Blob> {

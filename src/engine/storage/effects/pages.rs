@@ -37,7 +37,7 @@ pub(in crate::engine) fn note_logged_reference(args: Args) {
 
 /// About the size of the effects that wait for [`EffectStream::log_pages`].
 pub(in crate::engine) fn unlogged_page_bytes(space: &Keyspace) -> usize {
-    let taken: usize = space.paging.taken.iter().map(|(_, entry)| entry.record_bytes() + RESTORE_BYTES).sum();
+    let taken: usize = space.taken_keys().iter().map(|(_, entry)| entry.record_bytes() + RESTORE_BYTES).sum();
     taken + space.table_change_bytes() + RESTORE_BYTES
 }
 
@@ -50,7 +50,7 @@ impl EffectStream {
         merged: Option<(usize, &[Vec<u8>])>,
     ) {
         let now = space.now();
-        let taken = std::mem::take(&mut space.paging.taken);
+        let taken = space.drain_taken_keys();
         let tables = space.take_table_changes();
         if !persist.log.is_on() || tables.is_empty() {
             return;

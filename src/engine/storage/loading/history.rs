@@ -84,7 +84,7 @@ impl Loading {
                 None => {}
             }
         }
-        keyspace.paging.must_log |= keyspace.has_pages();
+        keyspace.commit_page_history();
         if let Some(changes) = keyspace.take_policy_changes() {
             persist.add_note(&Note::Policy(&changes), 0, keyspace);
         }

@@ -1,19 +1,36 @@
-//! Keeps a few large values loaded when keys and small values have left no memory for a cache.
+//! The *working set* keeps a few large values loaded when keys and small values have left no memory for a cache.
 //!
 //! Otherwise each command on a busy hash would read all of it from the store, and write all of it back. These values do
 //! not count towards `maxmemory`, so they displace no key. They are given up when `memoryLimit` or the host's target requires it.
 
-use crate::commands::spec::{Spec, flags, marks};
-use crate::engine::Memory;
-use crate::engine::memory::{MAX_MEMBERS, Member, WorkingSet};
-use crate::keyspace::{Entry, Keyspace, ValueRef};
-use crate::resp::Args;
+use crate::keyspace::{Entry, Handle, Keyspace, STORES_VALUES, ValueRef};
+
+const MAX_MEMBERS: usize = 16;
 
 /// Smaller values are cheap to load and store again. The root of a collection in parts joins at any size, like the whole.
 const MIN_BYTES: usize = 32 << 10;
 
 /// Measuring takes time in proportion to a value's size, so it is repeated only after a change of this fraction.
 const DRIFT_SHARE: usize = 32;
+
+/// A value of the working set.
+#[derive(Clone, Copy, Debug)]
+struct Member {
+    key: Handle,
+    /// The memory and the length of the value when it was last measured.
+    bytes: usize,
+    length: usize,
+    /// About how many of its bytes have changed since.
+    written: usize,
+}
+
+/// The values, and their total.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct WorkingSet {
+    /// The most recently used comes first. There can be gaps.
+    members: [Option<Member>; MAX_MEMBERS],
+    bytes: usize,
+}
 
 fn length_of(entry: &Entry) -> usize {
     match entry.value() {
@@ -37,8 +54,42 @@ impl Member {
 }
 
 impl WorkingSet {
+    /// The memory of the values.
+    pub(in crate::engine) fn bytes(&self) -> usize {
+        if STORES_VALUES { self.bytes } else { 0 }
+    }
+
+    /// The memory of the largest value.
+    pub(super) fn largest(&self) -> usize {
+        self.members.iter().flatten().fold(0, |largest, member| largest.max(member.bytes))
+    }
+
+    pub(in crate::engine) fn contains(&self, key: Handle) -> bool {
+        self.position(key).is_some()
+    }
+
+    /// The memory of a member's value.
+    pub(in crate::engine) fn bytes_of(&self, key: Handle) -> Option<usize> {
+        self.members[self.position(key)?].map(|member| member.bytes)
+    }
+
+    fn position(&self, key: Handle) -> Option<usize> {
+        self.members.iter().position(|member| member.is_some_and(|member| member.key == key))
+    }
+
+    /// Lets the least recently used value leave memory. Returns whether there was one.
+    pub(super) fn release_one(&mut self) -> bool {
+        let member = self.members.iter_mut().rev().find_map(Option::take);
+        member.inspect(|member| self.bytes -= member.bytes).is_some()
+    }
+
+    /// Keeps the most recently used values that fit in `max_bytes`.
+    pub(in crate::engine) fn shrink_to(&mut self, max_bytes: usize) {
+        while self.bytes > max_bytes && self.release_one() {}
+    }
+
     /// Follows a command that has `written` so many bytes to the keys in use. All values may take `max_bytes`.
-    pub(in crate::engine) fn update(&mut self, space: &Keyspace, written: usize, is_admitting: bool, max_bytes: usize) {
+    pub(super) fn update(&mut self, space: &Keyspace, written: usize, is_admitting: bool, max_bytes: usize) {
         for &key in space.keys_in_use() {
             let (at, member) = match self.position(key) {
                 Some(at) => (at, self.members[at].map(|member| Member { written: member.written + written, ..member })),
@@ -61,28 +112,5 @@ impl WorkingSet {
         }
         self.shrink_to(max_bytes);
         debug_assert_eq!(self.bytes, self.members.iter().flatten().map(|member| member.bytes).sum::<usize>());
-    }
-}
-
-impl Memory {
-    /// Records the memory in use before a command's handler runs.
-    pub(in crate::engine) fn note_start(&mut self) {
-        if self.working_set.bytes() > 0 {
-            self.running.findings.used_at_start = self.data_bytes();
-        }
-    }
-
-    /// Updates the working set after a command, while its values are still in use.
-    pub(in crate::engine) fn note_use(&mut self, space: &Keyspace, spec: &Spec, args: Args) {
-        let has_changed = space.changes.dirty > 0 || !space.changes.effects.is_empty();
-        let written = if has_changed { args.size() } else { 0 };
-        let is_admitting = self.running.findings.joins_working_set && !spec.is_marked(marks::BULK);
-        if is_admitting || self.working_set.bytes() > 0 {
-            // A short command such as XREADGROUP can allocate much. Growth that goes unnoticed would count as data.
-            let allocated = self.data_bytes().abs_diff(self.running.findings.used_at_start);
-            let changed = if spec.has(flags::WRITE) { written.max(allocated) } else { written };
-            self.working_set.update(space, changed, is_admitting, self.max_storable());
-            self.fit_working_set_to_target(0);
-        }
     }
 }
