@@ -188,6 +188,18 @@ fn the_state_of_paging_is_private() {
     assert_eq!(public, None, "callers must use a method of Keyspace");
 }
 
+/// The keyspace and the export cursors of the types decide how a key travels.
+#[test]
+fn a_migration_does_not_know_how_a_collection_is_stored() {
+    let mut files = Vec::new();
+    sources(Path::new("src/engine/cluster"), &mut files);
+    for (name, text) in files.iter().filter(|(name, _)| !name.contains("tests")) {
+        for word in ["has_parts", "have_parts", "part_bytes", ".root()", ".totals()", "visit_by_member"] {
+            assert!(!code_of(text).contains(word), "{name} uses {word}");
+        }
+    }
+}
+
 /// A loaded segment still lacks its paged keys and stored values, so other code must use the entry points of residency.
 #[test]
 fn only_residency_loads_single_segments() {

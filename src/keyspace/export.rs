@@ -106,7 +106,7 @@ impl Relocate for Export {
 
 impl Entry {
     /// A copy that never expires and has its value in memory. It shares any parts.
-    pub fn copy_without_ttl(&self) -> Entry {
+    pub(super) fn copy_without_ttl(&self) -> Entry {
         Entry::new(self.key(), Body::value(self.to_value(), &mut Scratch::new()), NEVER, self.access())
     }
 }

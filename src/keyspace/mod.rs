@@ -14,6 +14,8 @@ mod export;
 mod fields;
 mod footprint;
 mod key_copies;
+mod key_cursor;
+mod key_snapshot;
 mod record_memory;
 mod segment_set;
 mod keys;
@@ -40,6 +42,8 @@ pub use eviction::{Order, Policy, Victims};
 pub use eviction_log::{Evicted, EvictionLog, Ranked};
 pub use export::{ExportId, Next};
 pub use key_copies::KeyCopier;
+pub use key_cursor::KeyCursor;
+pub use key_snapshot::KeySnapshot;
 pub use keys::{Expiry, Keys};
 pub use pages::{
     Blob, BlobKind, CopyInfo, Counts, Moves, ORDER_END, PageTable, SLOT_SHIFT, TableError, Traits, WantedKeys, order_of,

@@ -5,6 +5,7 @@
 pub(crate) mod block;
 pub mod cursor;
 pub mod dict;
+pub mod export;
 pub mod geohash;
 pub mod hash;
 pub mod hyperloglog;

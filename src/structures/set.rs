@@ -10,6 +10,7 @@
 //! [`Set::shrink_encoding`] converts it back. Clients see the encoding in `OBJECT ENCODING`, so the rules match Redis
 //! exactly. The limits are passed to each call, because `CONFIG SET` can change them at any time.
 
+mod export;
 #[cfg(test)]
 mod tests;
 
@@ -22,6 +23,7 @@ use crate::bytes::Rng;
 use crate::bytes::number::{I64_TEXT, format_i64, parse_i64};
 use crate::memory::allocated;
 use crate::memory::{Mover, Relocate};
+pub use export::ExportCursor;
 use hashbrown::HashTable;
 
 /// The size limits of the compact encodings.

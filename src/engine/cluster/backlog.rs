@@ -7,7 +7,7 @@
 
 use crate::keyspace::StoredValues;
 use crate::memory::{leaving, push_sparing};
-use crate::structures::parts::{Address, Hold, Node, PartStore, StoredError, put_number, take_number};
+use crate::structures::parts::{Address, Hold, Node, StoredError, put_number, take_number};
 use crate::structures::stream::StreamId;
 
 /// The size of a chunk, in leaves.
@@ -53,6 +53,10 @@ pub(super) struct Backlog {
     resident_bytes: usize,
 }
 
+fn chunk_bytes(stored: &StoredValues) -> usize {
+    CHUNK_LEAVES * stored.part_sizes().leaf_bytes()
+}
+
 fn take_word<'b>(bytes: &mut &'b [u8]) -> Option<&'b [u8]> {
     let length = take_number(bytes)?;
     let (word, rest) = bytes.split_at_checked(usize::try_from(length).ok()?)?;
@@ -79,12 +83,12 @@ impl Backlog {
     }
 
     /// Adds a command. Returns `None` if there is no memory for it.
-    pub(super) fn push(&mut self, key: &[u8], command: &[u8], leaf_bytes: usize) -> Option<()> {
+    pub(super) fn push(&mut self, key: &[u8], command: &[u8], stored: &StoredValues) -> Option<()> {
         let size = HEADER_BYTES + key.len() + command.len();
         let has_room =
             |chunk: &Chunk| matches!(chunk, Chunk::Resident(bytes) if bytes.capacity() - bytes.len() >= size);
         if !self.chunks[self.sent..].last().is_some_and(has_room) {
-            let capacity = size.max(CHUNK_LEAVES * leaf_bytes);
+            let capacity = size.max(chunk_bytes(stored));
             let mut bytes = Vec::new();
             leaving(capacity, || bytes.try_reserve_exact(capacity).ok())?;
             push_sparing(&mut self.chunks, Chunk::Resident(bytes))?;
@@ -101,8 +105,9 @@ impl Backlog {
     }
 
     /// Moves the newest complete chunks to the store while too many are resident. After an error, the rest stay resident.
-    pub(super) fn move_out(&mut self, store: &PartStore, stored: &mut StoredValues) -> Result<(), StoredError> {
-        let chunk_bytes = CHUNK_LEAVES * stored.part_sizes().leaf_bytes();
+    pub(super) fn move_out(&mut self, stored: &mut StoredValues) -> Result<(), StoredError> {
+        let Some(store) = stored.part_store().cloned() else { return Ok(()) };
+        let chunk_bytes = chunk_bytes(stored);
         let is_open = self.chunks.last().is_some_and(|chunk| chunk.len() < chunk_bytes);
         for chunk in self.chunks[self.sent..].iter_mut().rev().skip(is_open.into()) {
             let Chunk::Resident(bytes) = chunk else { break };
@@ -130,14 +135,16 @@ impl Backlog {
     }
 
     /// Visits the commands of that chunk, which then counts as sent.
-    pub(super) fn send_next(&mut self, store: &PartStore, visit: Visit) -> Result<(), StoredError> {
+    pub(super) fn send_next(&mut self, stored: &StoredValues, visit: Visit) -> Result<(), StoredError> {
         let Some(chunk) = self.chunks.get(self.sent) else { return Ok(()) };
         match chunk {
             Chunk::Resident(bytes) => visit_records(bytes, visit)?,
-            Chunk::Stored(address, _hold) => match &store.read(*address)?[..] {
-                [(_, Node::Plain(bytes))] => visit_records(bytes, visit)?,
-                _ => return Err(StoredError::Corrupt),
-            },
+            Chunk::Stored(address, _hold) => {
+                match &stored.part_store().ok_or(StoredError::Corrupt)?.read(*address)?[..] {
+                    [(_, Node::Plain(bytes))] => visit_records(bytes, visit)?,
+                    _ => return Err(StoredError::Corrupt),
+                }
+            }
         }
         self.unsent_bytes -= chunk.len() as u64;
         self.sent += 1;

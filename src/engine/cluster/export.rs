@@ -15,13 +15,13 @@
 //!
 //! - **Batches** are RESP commands that must be applied in order. `FLUSHDB` deletes all keys of these slots; it
 //!   starts every export and follows a FLUSHALL. `DEL key` stands for a deleted key, and the commands of
-//!   `key_commands.rs` for an existing one. A large key spans batches, and is sent again from its start if it is
-//!   written meanwhile, unless it has parts: `following.rs` forwards the writes to those. Batches are not idempotent.
+//!   a [`KeyCursor`] for an existing one. A large key spans batches, and is sent again from its start if it is
+//!   written meanwhile, unless `following.rs` forwards the writes to it. Batches are not idempotent.
 //! - **Lost batches.** `export_keys` is told how many batches have arrived. If only the last one is missing, it sends
 //!   that batch's keys again, with their current values and each from its start. Any other number is an error, and the
 //!   migration must restart. A call that fails produces no batch and skips no key.
 //! - **Memory.** An export holds the names of the keys that were written after being sent, each once, and the names of
-//!   the keys in the last batch. For keys with parts, it also holds a root and the resident chunks of a backlog.
+//!   the keys in the last batch. For followed keys, it also holds a snapshot and the resident chunks of a backlog.
 //! - **Aborting.** Call `end_export` and `hold_slots(slots, false)` on the source, and `end_import` and `drop_slots` on
 //!   the target. Exports and holds do not survive a restart. The host must find out who owns the slots, and hold them
 //!   again if necessary, before it accepts clients.
@@ -35,14 +35,14 @@
 
 use super::ClusterNode;
 use super::following::Following;
-use super::key_commands::{KeyCursor, Words};
 use crate::bytes::SlotSet;
 use crate::cluster::{ME, SlotMap, flag};
 use crate::engine::residency::KeyUse;
 use crate::engine::{Engine, Scripts, Sessions};
-use crate::keyspace::{ExportId, Keyspace, Next, SEGMENTS, STORES_VALUES};
+use crate::keyspace::{ExportId, KeyCursor, Keyspace, Next, SEGMENTS, STORES_VALUES};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
 use crate::resp::Fault;
+use crate::structures::export::Words;
 use crate::structures::parts::StoredError;
 
 /// The most keys that one batch examines, and that one step of dropping slots deletes.
@@ -98,8 +98,8 @@ pub(super) struct Export {
     inner_batches: u32,
     pub(super) wasted_batches: u32,
     pub(super) following: Option<Following>,
-    /// A bound on the size of all parts at the start, which counts as left until the scan has met them.
-    part_bytes: u64,
+    /// A bound on the size of the keys to follow at the start, which counts as left until the scan has met them.
+    max_followed_bytes: u64,
 }
 
 /// Why a step of an export has added nothing to its batch.
@@ -171,8 +171,6 @@ impl ClusterNode {
             return Err(NO_CLUSTER);
         }
         let id = keyspace.begin_export(slots);
-        let has_parts = STORES_VALUES && keyspace.stored.ledger().is_some_and(|ledger| ledger.has_parts);
-        let part_bytes = if has_parts { keyspace.stored.live_bytes() } else { 0 };
         self.handover.exports.push(Export {
             id,
             batches: 0,
@@ -180,7 +178,7 @@ impl ClusterNode {
             inner_batches: 0,
             wasted_batches: 0,
             following: None,
-            part_bytes,
+            max_followed_bytes: keyspace.max_followed_bytes(),
         });
         Ok(id)
     }
@@ -198,10 +196,12 @@ impl ClusterNode {
         let delete = || vec![b"DEL".into(), key.into()];
         let entry = keyspace.find(0, key).filter(|entry| entry.expire_at().is_none_or(|at| at > now));
         let Some(entry) = entry else { return append(out, &[delete()]).map(|()| true) };
-        if let Some(store) = keyspace.stored.part_store().filter(|_| saved.is_none() && entry.value().has_parts()) {
-            let following = following.get_or_insert_with(|| Following::new(store.clone(), *id, *batches, now));
-            // Without memory for a snapshot, the key is sent like any other.
-            if following.follow(entry).is_some() {
+        // Without memory for a snapshot, the key is sent like any other.
+        if saved.is_none()
+            && let Some((snapshot, cursor)) = keyspace.snapshot_to_follow(key)
+        {
+            let following = following.get_or_insert_with(|| Following::new(*id, *batches, now));
+            if following.follow(snapshot, cursor, entry.expire_at()).is_some() {
                 return Ok(true);
             }
         }
@@ -227,7 +227,7 @@ impl ClusterNode {
         self.handover.exports.iter().find(|export| export.id == id).map_or(0, |export| export.wasted_batches)
     }
 
-    /// The memory that exports hold for keys with parts.
+    /// The memory that exports hold for followed keys.
     pub(in crate::engine) fn followed_bytes(&self) -> usize {
         let exports = self.handover.exports.iter().filter(|_| STORES_VALUES);
         exports.filter_map(|export| export.following.as_ref()).map(Following::heap_bytes).sum()
@@ -306,13 +306,13 @@ impl ClusterNode {
         let export = self.handover.exports.iter().find(|export| export.id == id);
         let cursor = export.and_then(|export| export.cursor);
         let rest = cursor.filter(|_| keyspace.is_inside_exported_key(id)).map_or(0, |cursor| cursor.weight());
-        let in_parts = export.filter(|_| STORES_VALUES).map_or(0, |export| {
+        let followed = export.filter(|_| STORES_VALUES).map_or(0, |export| {
             let following = export.following.as_ref();
-            let unmet = export.part_bytes.saturating_sub(following.map_or(0, Following::begun_bytes));
+            let unmet = export.max_followed_bytes.saturating_sub(following.map_or(0, Following::begun_bytes));
             let unmet = if keyspace.is_export_scanning(id) { (unmet >> 10) as usize } else { 0 };
             unmet + following.map_or(0, |following| following.left(self.handover.held.as_ref()))
         });
-        (keyspace.left_to_export(id) + rest + in_parts).max(scripts.is_running() as usize)
+        (keyspace.left_to_export(id) + rest + followed).max(scripts.is_running() as usize)
     }
 
     /// The dropped slots that belong to this node again or receive keys. Their old keys must be deleted at once.
@@ -402,7 +402,7 @@ impl Engine {
         let export = &mut self.cluster.handover.exports[index];
         let id = export.id;
         if let Some(following) = export.following.as_mut().filter(|following| following.has_commands()) {
-            let written = following.write_commands(out);
+            let written = following.write_commands(&self.keyspace, out);
             return written.map(|()| true).map_err(|error| Unsent::of(error, following.current_key()));
         }
         let key = match self.keyspace.next_to_export(id, budget) {

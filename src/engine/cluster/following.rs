@@ -1,5 +1,5 @@
-//! Migrates collections in parts while they are written. Such a key can be far too large to be sent again after each write, so
-//! the export *follows* it instead: it sends a snapshot, which is a clone of the root, and then the effects on the key.
+//! Migrates keys that are too large to be sent again after each write. The export *follows* such a key instead: it sends a
+//! [`KeySnapshot`], and then the effects on the key. The keyspace chooses those keys.
 //!
 //! ```text
 //! batches:  … other keys │ snapshot of a │ backlog │ other keys │ snapshot of b │ backlog │ … │ TTLs
@@ -7,25 +7,24 @@
 //!
 //! - A new key is begun only once the snapshot and the backlog have been sent. So effects follow the value to which they
 //!   apply, and those of an abandoned key have been skipped before that key is followed again.
-//! - A key is *abandoned*, which makes it an ordinary written key, when it is replaced or has no parts any more.
+//! - A key is *abandoned*, which makes it an ordinary written key, when it is replaced or no longer worth following.
 //! - The target gets a TTL only while the slot is held. Otherwise the key could expire there, although the backlog has a later
 //!   TTL, and effects would not bring it back.
 
 use super::backlog::Backlog;
 use super::export::{append, encoded_size, reserve};
-use super::key_commands::KeyCursor;
 use super::migrate::write_command;
 use crate::bytes::{SlotSet, key_slot};
 use crate::commands::spec::flags;
 use crate::engine::Engine;
 use crate::engine::command::table::{Run, Table};
-use crate::keyspace::{Entry, ExportId, Keyspace, ValueRef, Words};
+use crate::keyspace::{ExportId, KeyCursor, KeySnapshot, Keyspace, ValueRef, Words};
 use crate::memory::{allocated, copy_sparing, is_room_for, room_for};
 use crate::resp::{Args, Parsed, Parser};
 use crate::structures::list::End;
 use crate::structures::listpack::Item;
 use crate::structures::ordered::OrderedMap;
-use crate::structures::parts::{Hold, PartStore, StoredError};
+use crate::structures::parts::StoredError;
 use std::rc::Rc;
 
 /// An export that has produced no batch for this long stops following keys, because it may be keeping sweeps from running.
@@ -38,19 +37,9 @@ const MIN_MEMORY: usize = 512 << 10;
 /// The backlog may reach this size or that of the stored data. Beyond that, sending the keys again is cheaper.
 const MIN_BACKLOG_LIMIT: u64 = 64 << 20;
 
-/// A value as it was when its transfer began, without its TTL.
-struct Snapshot {
-    entry: Entry,
-    bytes: usize,
-    /// The size of its parts, and the weight of a cursor at its start.
-    part_bytes: u64,
-    weight: usize,
-    _hold: Hold,
-}
-
 #[derive(Clone)]
 struct Transfer {
-    snapshot: Rc<Snapshot>,
+    snapshot: Rc<KeySnapshot>,
     cursor: KeyCursor,
     is_begun: bool,
 }
@@ -65,7 +54,6 @@ struct Followed {
 
 /// The keys that one export follows.
 pub(super) struct Following {
-    store: PartStore,
     export: ExportId,
     keys: OrderedMap<Box<[u8]>, Followed>,
     key_bytes: usize,
@@ -76,7 +64,7 @@ pub(super) struct Following {
     /// The number of the last batch, and its time.
     batch: u32,
     batch_at: i64,
-    /// The size of the parts of all snapshots so far.
+    /// The stored bytes of all snapshots so far.
     begun_bytes: u64,
 }
 
@@ -132,9 +120,8 @@ fn encode_push(key: &[u8], value: ValueRef, end: End) -> Option<Vec<u8>> {
 }
 
 impl Following {
-    pub(super) fn new(store: PartStore, export: ExportId, batch: u32, now: i64) -> Self {
+    pub(super) fn new(export: ExportId, batch: u32, now: i64) -> Self {
         Following {
-            store,
             export,
             keys: OrderedMap::default(),
             key_bytes: 0,
@@ -156,29 +143,24 @@ impl Following {
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
-        let size =
-            |transfer: &Option<Transfer>| transfer.as_ref().map(|one| (Rc::as_ptr(&one.snapshot), one.snapshot.bytes));
+        let size = |transfer: &Option<Transfer>| {
+            transfer.as_ref().map(|one| (Rc::as_ptr(&one.snapshot), one.snapshot.heap_bytes()))
+        };
         let current = size(&self.transfer);
         let previous = size(&self.confirmed).filter(|&previous| Some(previous) != current);
         let snapshots: usize = current.into_iter().chain(previous).map(|(_, bytes)| bytes).sum();
         snapshots + self.keys.heap_bytes() + self.key_bytes + self.backlog.heap_bytes()
     }
 
-    /// Begins to follow a key that has parts. Returns `None` if there is no memory for its snapshot.
-    pub(super) fn follow(&mut self, entry: &Entry) -> Option<()> {
+    /// Begins to follow a key, whose snapshot is sent from `cursor` on. Returns `None` if there is no memory for that.
+    pub(super) fn follow(&mut self, snapshot: KeySnapshot, cursor: KeyCursor, expire_at: Option<i64>) -> Option<()> {
         debug_assert!(!self.has_commands(), "effects must follow the value to which they apply");
-        let key = copy_sparing(entry.key())?;
-        (is_room_for(self.keys.growth(1)) && entry.need_to_copy().fits()).then_some(())?;
-        let copy = entry.copy_without_ttl();
-        let cursor = KeyCursor::begin(&copy)?;
-        let part_bytes = copy.value().part_bytes();
-        let bytes = copy.footprint(0);
-        let snapshot = Snapshot { entry: copy, bytes, part_bytes, weight: cursor.weight(), _hold: self.store.hold() };
+        let key = copy_sparing(snapshot.entry().key())?;
+        is_room_for(self.keys.growth(1)).then_some(())?;
+        self.begun_bytes += snapshot.stored_bytes();
         self.transfer = Some(Transfer { snapshot: Rc::new(snapshot), cursor, is_begun: false });
-        self.begun_bytes += part_bytes;
         self.key_bytes += allocated(key.len());
-        self.keys
-            .insert(key.into(), Followed { first_batch: self.batch, expire_at: entry.expire_at(), ttl_batch: None });
+        self.keys.insert(key.into(), Followed { first_batch: self.batch, expire_at, ttl_batch: None });
         Some(())
     }
 
@@ -187,8 +169,8 @@ impl Following {
             return;
         }
         self.key_bytes -= allocated(key.len());
-        self.transfer.take_if(|transfer| transfer.snapshot.entry.key() == key);
-        self.confirmed.take_if(|transfer| transfer.snapshot.entry.key() == key);
+        self.transfer.take_if(|transfer| transfer.snapshot.entry().key() == key);
+        self.confirmed.take_if(|transfer| transfer.snapshot.entry().key() == key);
         keyspace.export_again(self.export, key);
     }
 
@@ -214,7 +196,7 @@ impl Following {
                 }
                 !is_lost
             });
-            self.transfer.take_if(|transfer| !self.keys.contains_key(transfer.snapshot.entry.key()));
+            self.transfer.take_if(|transfer| !self.keys.contains_key(transfer.snapshot.entry().key()));
             self.confirmed = self.transfer.clone();
         }
         self.batch = arrived;
@@ -228,26 +210,26 @@ impl Following {
 
     /// The key whose snapshot is being sent.
     pub(super) fn current_key(&self) -> Option<&[u8]> {
-        Some(self.transfer.as_ref()?.snapshot.entry.key())
+        Some(self.transfer.as_ref()?.snapshot.entry().key())
     }
 
     /// Appends some of those commands. After an error, nothing has changed.
-    pub(super) fn write_commands(&mut self, out: &mut Vec<u8>) -> Result<(), StoredError> {
+    pub(super) fn write_commands(&mut self, keyspace: &Keyspace, out: &mut Vec<u8>) -> Result<(), StoredError> {
         let Some(Transfer { snapshot, cursor, is_begun }) = &mut self.transfer else {
             reserve(out, self.backlog.next_len().unwrap_or(0))?;
-            return self.backlog.send_next(&self.store, &mut |key, command| {
+            return self.backlog.send_next(&keyspace.stored, &mut |key, command| {
                 if self.keys.contains_key(key) {
                     out.extend_from_slice(command);
                 }
             });
         };
         let mut moved = *cursor;
-        let Some(mut commands) = moved.next(&snapshot.entry)? else {
+        let Some(mut commands) = moved.next(snapshot.entry())? else {
             self.transfer = None;
             return Ok(());
         };
         if !*is_begun {
-            commands.insert(0, vec![b"DEL".into(), snapshot.entry.key().into()]);
+            commands.insert(0, vec![b"DEL".into(), snapshot.entry().key().into()]);
         }
         append(out, &commands)?;
         (*cursor, *is_begun) = (moved, true);
@@ -270,10 +252,8 @@ impl Following {
 
     /// What remains to be sent, in KB. It is 0 only if nothing does.
     pub(super) fn left(&self, held: Option<&SlotSet>) -> usize {
-        let snapshot = self.transfer.as_ref().map_or(0, |Transfer { snapshot, cursor, .. }| {
-            let share = cursor.weight() as f64 / snapshot.weight.max(1) as f64;
-            1 + ((snapshot.part_bytes + snapshot.bytes as u64) as f64 * share / 1024.0) as usize
-        });
+        let snapshot =
+            self.transfer.as_ref().map_or(0, |Transfer { snapshot, cursor, .. }| 1 + snapshot.kilobytes_after(cursor));
         let ttls = self.keys.iter().filter(|(key, followed)| Self::is_ttl_due(key, followed, held)).count();
         snapshot + self.backlog.unsent_bytes().div_ceil(1024) as usize + ttls
     }
@@ -306,15 +286,14 @@ impl Following {
         change: Change,
         command: &[u8],
     ) -> Option<()> {
-        let entry = keyspace.find(0, key).filter(|entry| entry.value().has_parts())?;
-        let leaf_bytes = keyspace.stored.part_sizes().leaf_bytes();
+        let entry = keyspace.find_to_follow(key)?;
         match change {
-            Change::Forwarded => self.backlog.push(key, command, leaf_bytes),
+            Change::Forwarded => self.backlog.push(key, command, &keyspace.stored),
             Change::Moved(from, _) if index == 1 => {
                 let name: &[u8] = if from == End::Front { b"LPOP" } else { b"RPOP" };
-                self.backlog.push(key, &encode(Words::Borrowed(&[name, key]))?, leaf_bytes)
+                self.backlog.push(key, &encode(Words::Borrowed(&[name, key]))?, &keyspace.stored)
             }
-            Change::Moved(_, to) => self.backlog.push(key, &encode_push(key, entry.value(), to)?, leaf_bytes),
+            Change::Moved(_, to) => self.backlog.push(key, &encode_push(key, entry.value(), to)?, &keyspace.stored),
             Change::Ttl => {
                 // After a hold that has been withdrawn, the key may already have expired on the target.
                 let followed = self.keys.get_mut(key).filter(|followed| followed.ttl_batch.is_none())?;
@@ -352,7 +331,7 @@ impl Engine {
             let made = effects.iter().filter(|effect| effect.db == 0).map(|effect| Words::Made(&effect.argv));
             args.into_iter().chain(made).for_each(|words| following.note_effect(keyspace, table, words));
             if is_store_writable {
-                let moved = following.backlog.move_out(&following.store, &mut keyspace.stored);
+                let moved = following.backlog.move_out(&mut keyspace.stored);
                 if let Err(StoredError::Store(reason)) = moved {
                     config.log(3, format!("Cannot store the backlog of a slot migration: {reason}").as_bytes());
                     has_store_failed = true;

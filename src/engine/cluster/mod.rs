@@ -12,10 +12,6 @@ mod export;
 mod following;
 mod gate;
 mod import;
-#[cfg(feature = "json")]
-mod json_commands;
-mod key_commands;
-mod record_commands;
 mod migrate;
 mod moves;
 mod rebuild;

@@ -1,9 +1,8 @@
 //! Gives the host the commands that recreate a large key, a few at a time, so that `cachelet import` can send a value
-//! that is too large for one RESTORE. They are the commands that slot migration sends: see `key_commands.rs`.
+//! that is too large for one RESTORE. They are the commands that slot migration sends: see [`KeyCursor`].
 
-use super::key_commands::KeyCursor;
 use super::migrate::write_command;
-use crate::keyspace::Keyspace;
+use crate::keyspace::{KeyCursor, Keyspace};
 use crate::resp::Fault;
 
 /// The position in the commands of one key, which must not change until they have all been written.

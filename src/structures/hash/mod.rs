@@ -11,6 +11,7 @@
 //! other access. If more fields have expired than that call may remove, the rest are *hidden*: readers do not see them,
 //! but [`Hash::len`] still counts them. Call [`Hash::remove_hidden`] before writing to a field of such a hash.
 
+mod export;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -27,6 +28,7 @@ use super::pair::{MAX_COPIED, Pair};
 use super::stream::{IdMap, StreamId};
 use crate::bytes::Rng;
 use crate::memory::{Mover, Need, Relocate};
+pub use export::ExportCursor;
 use table::{Table, is_visible};
 
 /// A map from field to value. See the module documentation for its encodings.
@@ -433,15 +435,6 @@ impl Hash {
     pub fn table(&self) -> Option<&dict::Dict<Pair>> {
         match &self.form {
             Form::Table(table) => Some(&table.dict),
-            _ => None,
-        }
-    }
-
-    /// Walks a table's fields with TTLs in order of expiration. Returns the first position at or after `from`, whose
-    /// `ms` is the expiration time, and the fields at that position.
-    pub fn expiring_from(&self, from: StreamId) -> Option<(StreamId, Vec<&[u8]>)> {
-        match &self.form {
-            Form::Table(table) => table.expiring_from(from),
             _ => None,
         }
     }

@@ -30,6 +30,14 @@ fn index_key(at: i64, hash: u64) -> StreamId {
     StreamId::new(at as u64, hash)
 }
 
+/// A position among the fields with TTLs: the next [`index_key`], or `None` after the greatest possible one.
+#[derive(Clone, Copy)]
+pub(super) struct ExpiryCursor(Option<StreamId>);
+
+impl ExpiryCursor {
+    pub(super) const START: Self = ExpiryCursor(Some(StreamId::MIN));
+}
+
 /// The value of `hidden` when no field is hidden.
 pub(super) const NONE_HIDDEN: i64 = i64::MIN;
 
@@ -189,11 +197,12 @@ impl Table {
         count
     }
 
-    /// See [`super::Hash::expiring_from`].
-    pub(super) fn expiring_from(&self, from: StreamId) -> Option<(StreamId, Vec<&[u8]>)> {
-        let (index_key, ()) = self.timer.as_ref()?.order.iter_from(from).next()?;
+    /// Walks the fields with TTLs in order of expiration. Returns the next time, and one or more fields that expire then.
+    pub(super) fn next_expiring(&self, cursor: &mut ExpiryCursor) -> Option<(i64, Vec<&[u8]>)> {
+        let (index_key, ()) = self.timer.as_ref()?.order.iter_from(cursor.0?).next()?;
+        cursor.0 = index_key.next();
         let fields = self.dict.all_hashed(index_key.seq).filter(|field| field.expiry() == Some(index_key.ms as i64));
-        Some((index_key, fields.map(Pair::key).collect()))
+        Some((index_key.ms as i64, fields.map(Pair::key).collect()))
     }
 
     /// Hides the fields that expire by `until`. `None` makes all fields visible.

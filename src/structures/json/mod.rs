@@ -9,6 +9,7 @@
 mod block;
 mod builder;
 mod edit;
+mod export;
 mod names;
 mod node;
 mod object;
@@ -23,6 +24,7 @@ mod tests;
 mod unescape;
 
 pub use edit::{Editor, Journal};
+pub use export::ExportCursor;
 pub use node::{Node, Number, Size};
 pub use object::Object;
 pub use parse::{Parser, parse};

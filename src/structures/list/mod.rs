@@ -11,6 +11,7 @@
 //! With `maxstorage`, a node can be a part in the store. Such a list is read through the methods of `parts.rs`. The others
 //! panic if they need an element of a part.
 
+mod export;
 mod iter;
 mod parts;
 mod quick;
@@ -21,6 +22,7 @@ use super::block::PackedBox;
 use super::listpack::{Item, Listpack, Needle};
 use super::parts::Read;
 use crate::memory::{Mover, Relocate};
+pub use export::ExportCursor;
 pub use iter::Iter;
 pub(super) use parts::remove_offsets;
 pub use quick::NodeRef;

@@ -8,6 +8,7 @@
 //!
 //! With `maxstorage`, a large set can be in parts. It is then used through the methods in `parts/`, and the others panic.
 
+mod export;
 mod large;
 mod members;
 mod parts;
@@ -21,6 +22,7 @@ use crate::memory::{Mover, Relocate};
 use crate::structures::Limits;
 use crate::structures::block::PackedBox;
 use crate::structures::listpack::{self, Item, Listpack};
+pub use export::ExportCursor;
 use large::Large;
 use small::{Small, read_score};
 

@@ -4,6 +4,7 @@
 //! nodes are kept in full chunks (see `ids`), so a small entry has about half a byte of overhead beyond its encoded
 //! bytes. Pending entries use the same kind of chunks.
 
+mod export;
 mod group;
 mod id;
 mod idempotency;
@@ -15,6 +16,7 @@ mod parts;
 mod tests;
 
 use crate::memory::{Mover, Relocate};
+pub use export::ExportCursor;
 pub use group::{Consumer, ConsumerId, Delivery, Group};
 pub use id::{IdText, Seq, StreamId};
 pub use idempotency::{Idempotency, Producer, Record, Retention};

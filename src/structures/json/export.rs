@@ -1,19 +1,16 @@
-//! Turns a large JSON document into commands of bounded size that rebuild it on another node.
+//! Turns a large JSON document into commands of bounded size. `structures::export` describes such cursors.
 //!
 //! A value that is too large for one command is created empty, and then filled from front to back.
 
-use crate::structures::json::{Cursor, MAX_DEPTH, Node, Printer};
-use std::borrow::Cow;
-
-/// A command ends once its values have this many bytes.
-const PIECE: usize = 16 << 10;
+use super::{Cursor, MAX_DEPTH, Node, Printer};
+use crate::structures::export::{Commands, PIECE, Words};
 
 /// The bytes that an argument is counted as, in addition to its length.
 const ARGUMENT: usize = 32;
 
 /// How much of a document has been sent.
 #[derive(Clone, Copy)]
-pub(super) struct JsonCursor {
+pub struct ExportCursor {
     /// The location of the value that is being filled, followed by its next child or byte.
     positions: [u32; MAX_DEPTH + 1],
     /// How many positions are in use. It is 0 before the first command.
@@ -55,8 +52,9 @@ fn path(root: &Node, location: &[u32]) -> Vec<u8> {
     path
 }
 
-impl JsonCursor {
-    pub(super) const START: JsonCursor = JsonCursor { positions: [0; MAX_DEPTH + 1], length: 0 };
+impl ExportCursor {
+    /// The cursor before the first command.
+    pub const START: ExportCursor = ExportCursor { positions: [0; MAX_DEPTH + 1], length: 0 };
 
     /// Moves past a child that was sent whole, or into one that was created empty.
     fn advance(&mut self, is_whole: bool) {
@@ -68,8 +66,14 @@ impl JsonCursor {
         }
     }
 
-    /// The next command, or `None` when the document is complete.
-    pub(super) fn next<'e>(&mut self, key: &'e [u8], root: &Node) -> Option<Vec<Cow<'e, [u8]>>> {
+    /// Adds the next command, unless the document is complete.
+    pub fn next<'v>(&mut self, key: &'v [u8], root: &Node, out: &mut Commands<'v>) {
+        if let Some(words) = self.next_command(key, root) {
+            out.push(words);
+        }
+    }
+
+    fn next_command<'v>(&mut self, key: &'v [u8], root: &Node) -> Option<Words<'v>> {
         let command = |name: &'static str, path: Vec<u8>| vec![name.as_bytes().into(), key.into(), path.into()];
         if self.length == 0 {
             let ((text, is_whole), mut words) = (text_or_empty(root), command("JSON.SET", path(root, &[])));
