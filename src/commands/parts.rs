@@ -132,7 +132,9 @@ pub(super) fn whole_copy(ctx: &mut Context, key: &[u8]) -> Result<Option<Value>,
 fn replay(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     let store = ctx.keys.space().stored.part_store().cloned().ok_or(Fault::Syntax)?;
+    let has_diverged = ctx.keys.space().stored.has_diverged_from_log();
     match args.at(2).split_first() {
+        Some((&SPLICE, _)) if has_diverged && matches!(ctx.keys.held(key), Some(ValueRef::SortedSet(_))) => {}
         Some((&SPLICE, record))
             if matches!(ctx.keys.held(key), Some(ValueRef::List(_) | ValueRef::Stream(_) | ValueRef::SortedSet(_))) =>
         {

@@ -46,7 +46,8 @@ pub use key_cursor::KeyCursor;
 pub use key_snapshot::KeySnapshot;
 pub use keys::{Expiry, Keys};
 pub use pages::{
-    Blob, BlobKind, CopyInfo, Counts, Moves, ORDER_END, PageTable, SLOT_SHIFT, TableError, Traits, WantedKeys, order_of,
+    Blob, BlobKind, CopyInfo, Counts, MAX_BATCH, Moves, ORDER_END, PageTable, SLOT_SHIFT, TableError, Traits,
+    WantedKeys, order_of,
 };
 #[cfg(feature = "fast-paths")]
 pub use prefetch::PREFETCH_BATCH;

@@ -25,7 +25,7 @@ use crate::structures::sorted_set::{Change, SortedSet};
 pub(super) const MAX_PREALLOCATION_RATIO: usize = 128;
 
 /// Moves elements of an incomplete collection to the store, in parts of these sizes.
-pub(super) type Fold<'f> = (Sizes, &'f mut dyn FnMut(&mut dyn Root, Sizes) -> Result<(), StoredError>);
+pub type Fold<'f> = (Sizes, &'f mut dyn FnMut(&mut dyn Root, Sizes) -> Result<(), StoredError>);
 
 /// A value that is being decoded.
 #[derive(Default)]
@@ -99,20 +99,20 @@ impl Decoder {
         self.resume_folding(reader, limits, None)
     }
 
-    /// The root of an incomplete list, stream or sorted set.
-    pub(super) fn root(&mut self) -> Option<&mut dyn Root> {
+    /// The root of an incomplete list, stream or sorted set, if it may be folded.
+    pub fn root(&mut self) -> Option<&mut dyn Root> {
         match &mut self.partial {
             Partial::List(list) if list.root().is_some() => Some(list.root_mut()),
             Partial::Stream(decoder) if parts::IS_BUILT => Some(&mut decoder.stream.log),
             Partial::SortedSet(set) if parts::IS_BUILT && set.root().is_some() => Some(set),
             #[cfg(feature = "on-demand")]
-            Partial::SortedParts(parts) => Some(&mut parts.set),
+            Partial::SortedParts(parts) if !parts.is_root() => Some(&mut parts.set),
             _ => None,
         }
     }
 
     /// Like [`Decoder::resume`], and calls `fold` whenever a root may need a step.
-    pub(super) fn resume_folding(
+    pub fn resume_folding(
         &mut self,
         reader: &mut Reader,
         limits: &EncodingLimits,

@@ -17,6 +17,7 @@ mod damage;
 mod decode;
 mod encode;
 pub mod file;
+mod fold;
 mod input;
 #[cfg(feature = "json")]
 mod json;
@@ -47,6 +48,7 @@ pub use crc64::{crc64, relocate_checksum_tables};
 pub use damage::{Damage, Kind};
 pub use decode::Decoder;
 pub use encode::{Progress, UNIT};
+pub use fold::fold;
 pub use input::Input;
 pub use libraries::{dump_libraries, read_libraries};
 pub use name::Name;

@@ -42,6 +42,11 @@ impl SortedParts {
         Some(SortedParts { set: std::mem::take(set), batch: Some(empty(limits)), sizes: Sizes::default(), store })
     }
 
+    /// Whether it reads parts instead of members. The two trees then differ until the end, so no step may run.
+    pub(super) fn is_root(&self) -> bool {
+        self.batch.is_none()
+    }
+
     /// Takes the sizes of the store's parts, and returns those by which the set is folded while members are `left` to read.
     pub(super) fn adopt(&mut self, sizes: Sizes, left: usize) -> Sizes {
         self.sizes = sizes;

@@ -45,6 +45,7 @@ const sections = {
   sessions: () => import("./sessions.mjs"),
   queues: () => import("./queues.mjs"),
   leaderboards: () => import("./leaderboards.mjs"),
+  conversion: () => import("./conversion.mjs"),
   backups: () => import("./backups.mjs"),
   bullmq: () => import("./bullmq.mjs"),
   "open-next": () => import("./open-next.mjs"),

@@ -62,7 +62,7 @@ impl Engine {
     pub(in crate::engine) fn tidy_roots(&mut self) {
         let mut steps = MIN_STEPS.saturating_add(std::mem::take(&mut self.residency.extra_steps));
         while let Some(key) = self.keyspace.stored.next_untidy().filter(|_| self.has_roots_to_tidy()) {
-            if self.tidy_root(key, self.keyspace.stored.part_sizes(), &mut steps) == Progress::Paused {
+            if self.tidy_root(key, self.keyspace.stored.tidying_sizes(), &mut steps) == Progress::Paused {
                 return;
             }
             self.keyspace.stored.pop_untidy();
@@ -148,6 +148,7 @@ impl Engine {
         self.keyspace.stored.end_writing(&flusher, prepared.is_ok());
         let (record, splice) = prepared?;
         self.keyspace.keys(db).splice(key, splice, flusher.written);
+        self.keyspace.stored.delete_replaced(&flusher.replaced);
         self.log_splice(db, key, &record);
         Ok(flusher.ids.count())
     }

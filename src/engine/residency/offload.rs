@@ -50,6 +50,8 @@ pub(in crate::engine) enum Goal {
     LessData,
     /// To make an allocation fit.
     FreeMemory,
+    /// To keep memory free for the rest of a recovery. Oversized values stay, because each logged write would load them again.
+    Stage,
 }
 
 impl Goal {
@@ -171,6 +173,9 @@ impl Engine {
     /// Whether the oversized values and the fixed memory leave too little for small keys to pass through, and so are in the
     /// way of this goal. Other data that cannot leave memory does not count: it would take their place for good.
     fn is_crowded_by_oversized(&mut self, goal: Goal) -> bool {
+        if goal == Goal::Stage {
+            return false;
+        }
         let fixed = self.levels(true).fixed + self.keyspace.page_table_bytes();
         let Engine { memory, keyspace, .. } = self;
         let Some(oversized) = memory.oversized_bytes(keyspace) else { return false };
@@ -223,7 +228,7 @@ impl Engine {
         self.keyspace.begin_staging();
         self.memory.working_set.shrink_to(0);
         let before = self.memory.data_bytes();
-        while self.memory.is_over_budget() && self.shed(Goal::FreeMemory, Search::All) {}
+        while self.memory.is_over_budget() && self.shed(Goal::Stage, Search::All) {}
         self.memory.data_bytes() < before
     }
 

@@ -19,7 +19,7 @@ mod staging;
 mod table;
 
 pub use copies::{CopyInfo, WantedKeys};
-pub use residents::Moves;
+pub use residents::{MAX_BATCH, Moves};
 pub use table::{Blob, Counts, PageTable, Traits};
 
 use super::segment_set::SegmentSet;

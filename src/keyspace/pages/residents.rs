@@ -10,9 +10,10 @@ use crate::keyspace::database::Place;
 use crate::keyspace::{Entry, Handle, Keyspace, MIN_STORED, Reference, SEGMENTS, position_of};
 use crate::memory::{RESERVE, room_for};
 use crate::structures::order::sort_by_key;
+use std::ops::Range;
 
-/// The most keys of one merge, or of one step of a walk.
-const MAX_BATCH: usize = 512;
+/// The most keys of one step of a walk, or of a merge that is logged.
+pub const MAX_BATCH: usize = 512;
 
 /// The most memory of a paged key, without a stored value.
 const MAX_FOOTPRINT: usize = 10 << 10;
@@ -130,17 +131,17 @@ impl Keyspace {
         None
     }
 
-    /// The first resident keys of a segment from the order `from` on that pass a test, each with its order, and the order up
-    /// to which that list is complete. The error is the size of an allocation that failed.
+    /// The first resident keys of a segment in a range of orders that pass a test, each with its order, and the order up to
+    /// which that list is complete. It has fewer than twice `batch` keys. The error is the size of an allocation that failed.
     pub fn residents_in_order(
         &self,
         position: usize,
-        from: u64,
-        mut to: u64,
+        Range { start: from, end: mut to }: Range<u64>,
+        batch: usize,
         test: &dyn Fn(&Entry) -> bool,
     ) -> Result<(Batch<'_>, u64), usize> {
         let database = &self.databases[position / SEGMENTS];
-        let capacity = database.segment_len(position % SEGMENTS).min(2 * MAX_BATCH);
+        let capacity = database.segment_len(position % SEGMENTS).min(2 * batch);
         let mut found: Batch = room_for(capacity).ok_or(capacity * size_of::<(u32, &Entry)>())?;
         for entry in database.segment(position % SEGMENTS).filter(|entry| !entry.is_copy()) {
             let order = order_of(entry.key());
@@ -148,9 +149,9 @@ impl Keyspace {
                 continue;
             }
             found.push((order, entry));
-            if found.len() == 2 * MAX_BATCH {
+            if found.len() == 2 * batch {
                 sort_by_key(&mut found, |&(order, _)| order);
-                to = to.min((u64::from(found[MAX_BATCH].0) + 1).next_multiple_of(Self::ORDER_STEP));
+                to = to.min((u64::from(found[batch].0) + 1).next_multiple_of(Self::ORDER_STEP));
                 found.retain(|&(order, _)| u64::from(order) < to);
             }
         }
@@ -174,8 +175,8 @@ impl Keyspace {
         self.paging.blocked_by_cuts.get()
     }
 
-    /// The keys for a merge, in order.
-    pub fn keys_to_merge(&self, position: usize, moves: Moves) -> Result<Batch<'_>, usize> {
+    /// About `batch` keys for a merge, in order.
+    pub fn keys_to_merge(&self, position: usize, moves: Moves, batch: usize) -> Result<Batch<'_>, usize> {
         // The store's snapshot arrives soon. Until then, only the few new keys could move, at the cost of a page for each.
         if moves == Moves::Uncopied && self.tracker.is_awaited_by_snapshot(position) {
             self.paging.blocked_by_cuts.update(|count| count.wrapping_add(1));
@@ -200,11 +201,11 @@ impl Keyspace {
             !is_blocked
         };
         // A segment that exceeds a batch starts at an arbitrary key, which is probably where the keys are dense.
-        let is_large = database.segment_len(segment) >= 2 * MAX_BATCH;
+        let is_large = database.segment_len(segment) >= 2 * batch;
         let first =
             database.segment(segment).take_while(|_| is_large).find(|entry| !entry.is_copy() && can_move(entry));
         let from = first.map_or(0, |entry| order_of(entry.key()));
-        Ok(self.residents_in_order(position, from.into(), ORDER_END, &can_move)?.0)
+        Ok(self.residents_in_order(position, from.into()..ORDER_END, batch, &can_move)?.0)
     }
 
     /// Removes a key that a merge has stored. Its page now refers to its stored value, if it has one.

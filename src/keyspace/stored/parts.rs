@@ -129,9 +129,17 @@ impl StoredValues {
         self.parts.iter_mut().for_each(|parts| parts.sizes = sizes);
     }
 
-    /// The same if collections can be folded now. A recovery folds none, because the rest of its log expects their nodes.
+    /// The sizes of new parts, if there is a store for them.
     pub fn folding_sizes(&self) -> Option<Sizes> {
-        (self.part_store().is_some() && !self.is_staging_recovery()).then(|| self.part_sizes())
+        self.part_store().is_some().then(|| self.part_sizes())
+    }
+
+    /// The sizes for the steps that follow a write. A recovery replays many writes at once, so it buffers more edits.
+    pub fn tidying_sizes(&self) -> Sizes {
+        if self.is_staging_recovery() {
+            return self.part_sizes().for_loading();
+        }
+        self.part_sizes()
     }
 
     /// The root that has waited longest for a step.
@@ -160,6 +168,9 @@ impl StoredValues {
 
     /// Takes the IDs that a step has used, and deletes its parts unless they `are_kept`.
     pub fn end_writing(&mut self, flusher: &Flusher, are_kept: bool) {
+        if are_kept {
+            self.note_staged_parts();
+        }
         for _ in flusher.ids.clone() {
             let id = self.next_id();
             debug_assert!(flusher.ids.contains(&id), "nothing else has been stored meanwhile");
@@ -180,6 +191,12 @@ impl StoredValues {
 }
 
 impl Keyspace {
+    /// Whether the running command comes from a log that was written for the current roots, and has their splices.
+    #[inline]
+    fn follows_logged_roots(&self) -> bool {
+        self.replays && !self.stored.has_diverged_from_log()
+    }
+
     /// Counts the parts that no root has any more. The ledger in the log already includes the effects of a replay.
     fn release_parts(&mut self, bytes: u64) {
         if bytes > 0 && (!self.replays || self.stored.is_staging()) {
@@ -208,9 +225,10 @@ impl Keyspace {
         let may_be_untidy = root.may_be_untidy(sizes);
         let has_long_edits = root.sorted_set().is_some_and(|set| set.busiest_edit_bytes() > sizes.leaf_bytes());
         self.release_parts(released);
+        let runs_steps = !self.follows_logged_roots();
         let Some(Parts { untidy, is_pressing, .. }) = self.stored.parts.first_mut() else { return };
-        *is_pressing |= has_long_edits && !self.replays;
-        if may_be_untidy && !self.replays && untidy.len() < MAX_UNTIDY && !untidy.contains(&key) {
+        *is_pressing |= has_long_edits && runs_steps;
+        if may_be_untidy && runs_steps && untidy.len() < MAX_UNTIDY && !untidy.contains(&key) {
             _ = push_sparing(untidy, key);
         }
     }
@@ -234,7 +252,7 @@ impl Keys<'_> {
     /// Whether the running command comes from the store's own log, which names only entries that exist.
     #[inline]
     pub fn trusts_ids(&self) -> bool {
-        self.may_have_parts() && self.space.replays
+        self.may_have_parts() && self.space.follows_logged_roots()
     }
 
     /// Keeps the parts that the command reads in memory, so that it can read them again while it changes data.
@@ -251,7 +269,11 @@ impl Keys<'_> {
 
     /// Counts the parts of a value that a second key is about to share.
     pub fn share_parts(&mut self, value: ValueRef) {
-        if value.has_parts() && !self.space.replays {
+        if !value.has_parts() {
+            return;
+        }
+        self.space.stored.note_shared_parts();
+        if !self.space.replays {
             self.space.stored.count_parts(value.part_bytes());
         }
     }

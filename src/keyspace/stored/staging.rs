@@ -2,16 +2,28 @@
 //!
 //! There is no log yet, so nothing in the store refers to a staged value, and a crash leaves the store's data as it was. A
 //! snapshot of the whole keyspace commits the staged values once loading has succeeded.
+//!
+//! A recovery also folds collections. From its first step on, its roots may differ from those for which the log was written:
+//!
+//! | The rest of the log | The replay |
+//! | --- | --- |
+//! | May lack the splices that keep a root small | Runs its own steps after each write |
+//! | Splices a list or a stream by position | Applies that to any shape |
+//! | Splices a sorted set by its parts | Ignores that, which changes no member |
+//! | May name missing entries of a stream that had no parts | Looks them up |
 
 use super::{IS_BUILT, Reference, StoredValues};
 use crate::keyspace::Keyspace;
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct Staging {
     /// Every value from this ID on is a staged one.
     first_id: u64,
     has_values: bool,
+    /// A step has changed a root.
     has_parts: bool,
+    /// A COPY has made two keys share their parts.
+    has_shared_parts: bool,
     /// The store's own data is being loaded, and not a file.
     is_recovery: bool,
 }
@@ -27,13 +39,33 @@ impl StoredValues {
         let disk = self.disk().filter(|_| self.limit > 0 && !self.is_staging());
         let Some(Ok(last)) = disk.map(|disk| disk.store.last()) else { return };
         self.last_id = self.last_id.max(last);
-        self.staging =
-            Some(Staging { first_id: self.last_id + 1, has_values: false, has_parts: false, is_recovery: false });
+        self.staging = Some(Staging { first_id: self.last_id + 1, ..Staging::default() });
     }
 
     /// Whether the store's own snapshot and log are being staged.
-    pub(super) fn is_staging_recovery(&self) -> bool {
+    pub fn is_staging_recovery(&self) -> bool {
         IS_BUILT && self.staging.is_some_and(|staging| staging.is_recovery)
+    }
+
+    /// Whether a recovery has folded collections, so that the rest of its log may expect other roots.
+    #[inline]
+    pub fn has_diverged_from_log(&self) -> bool {
+        IS_BUILT && self.staging.is_some_and(|staging| staging.is_recovery && staging.has_parts)
+    }
+
+    pub(super) fn note_shared_parts(&mut self) {
+        self.staging.iter_mut().for_each(|staging| staging.has_shared_parts = true);
+    }
+
+    /// Deletes those of the parts that a step has replaced which only its root had. No sweep runs during a recovery, and the
+    /// replay of a long log would otherwise store a sorted set many times.
+    pub fn delete_replaced(&mut self, ids: &[u64]) {
+        let may_delete = self.staging.is_some_and(|staging| staging.is_recovery && !staging.has_shared_parts);
+        for &id in ids {
+            if may_delete && self.is_staged(id) {
+                self.delete_now(id);
+            }
+        }
     }
 
     pub(super) fn note_staged_parts(&mut self) {

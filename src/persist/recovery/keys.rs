@@ -3,14 +3,29 @@
 //! The input arrives in small pieces, and a value may span several frames (checksummed records). Decoding resumes where
 //! it stopped, so a large value is never buffered whole. If memory runs out, the [`Evictor`] frees some and the step is
 //! repeated. If that fails and eviction is allowed, the key is dropped instead.
+//!
+//! Once the recovery stages data, a large list, stream or sorted set moves to the store as it arrives: see `rdb::fold`.
 
 use super::evict::Evictor;
 use super::frames::Body;
 use super::{Failure, Target};
-use crate::keyspace::{Keyspace, REFERENCE_BYTES, Reference, SEGMENTS, Value};
+use crate::keyspace::{Keyspace, REFERENCE_BYTES, Reference, SEGMENTS, STORES_VALUES, Value};
 use crate::memory::CompactableHeap;
 use crate::persist::{VERSION, frame};
-use crate::rdb::{Damage, Decoder, Input, Kind, Name, Reader, types};
+use crate::rdb::{Damage, Decoder, Input, Kind, Name, Reader, StoredError, fold, types};
+use crate::structures::parts::Root;
+
+/// The result of the last attempt to fold a value. The value may fit in memory as it is, so no failure ends the recovery.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Folding {
+    Working,
+    /// It is repeated once there is more memory.
+    LacksMemory,
+    /// No more memory could be found for it.
+    Abandoned,
+    /// The store has reported an error.
+    Refused,
+}
 
 /// A key whose value has not been read completely.
 struct PartialKey {
@@ -21,6 +36,33 @@ struct PartialKey {
     is_stored: bool,
     /// An estimate of the memory that the value has taken so far.
     cost: usize,
+    folding: Folding,
+}
+
+impl PartialKey {
+    /// Reads the rest of the value.
+    fn resume(&mut self, reader: &mut Reader, space: &mut Keyspace) -> Result<Value, Damage> {
+        if self.is_stored {
+            return read_reference(reader);
+        }
+        if !space.stored.is_staging_recovery() {
+            return self.decoder.resume(reader, &space.limits);
+        }
+        let sizes = space.stored.part_sizes();
+        let try_fold = &mut |root: &mut dyn Root, sizes| {
+            if matches!(self.folding, Folding::Abandoned | Folding::Refused) {
+                return Ok(());
+            }
+            let result = fold(root, sizes, &mut space.stored, false);
+            self.folding = match result {
+                Ok(()) => Folding::Working,
+                Err(StoredError::NoMemory(_)) => Folding::LacksMemory,
+                Err(_) => Folding::Refused,
+            };
+            if self.folding == Folding::LacksMemory { result } else { Ok(()) }
+        };
+        self.decoder.resume_folding(reader, &space.limits, Some((sizes, try_fold)))
+    }
 }
 
 #[derive(Default)]
@@ -49,6 +91,12 @@ impl KeyLoader {
     /// Frees its buffers, between two chunks.
     pub(super) fn free_buffers(&mut self) {
         (self.input, self.key) = Default::default();
+    }
+
+    /// The key that is being read and the memory of its value so far, unless that is a collection that can have parts.
+    pub(super) fn undivided_key(&mut self) -> Option<(usize, &[u8])> {
+        let partial = self.partial.as_mut()?;
+        partial.decoder.root().is_none().then(|| (partial.cost, self.key.bytes()))
     }
 
     /// Drops the key that is being read, with the rest of its frame and the frames that continue it.
@@ -123,9 +171,17 @@ impl KeyLoader {
     /// Frees memory, or gives up the current key if eviction is allowed and that key is the problem.
     fn make_room(&mut self, needed: usize, target: &mut dyn Target, evictor: &mut Evictor) -> Result<(), Failure> {
         let cost = self.partial.as_ref().map_or(0, |partial| partial.cost);
+        if STORES_VALUES && self.partial.as_ref().is_some_and(|partial| partial.folding == Folding::Refused) {
+            target.note_store_failure();
+        }
         self.partial.iter_mut().for_each(|partial| target.swap_decoder(&mut partial.decoder));
         let has_room = evictor.make_room(target, needed, cost);
         self.partial.iter_mut().for_each(|partial| target.swap_decoder(&mut partial.decoder));
+        let stuck = self.partial.as_mut().filter(|partial| STORES_VALUES && partial.folding == Folding::LacksMemory);
+        if let Some(partial) = stuck.filter(|_| !matches!(has_room, Ok(true))) {
+            partial.folding = Folding::Abandoned;
+            return Ok(());
+        }
         if has_room? {
             return Ok(());
         }
@@ -161,6 +217,7 @@ impl KeyLoader {
             Kind::Truncated => Ok(()),
             Kind::NoMemory => Err(Failure::NoMemory(needed)),
             Kind::Lacks(family) => Err(Failure::Lacks(family)),
+            kind @ Kind::Store(_) if STORES_VALUES => Err(Failure::Store(kind.to_string())),
             kind => Err(Failure::Corrupt(kind.to_string())),
         }
     }
@@ -178,12 +235,12 @@ impl KeyLoader {
                 Decoder::new(kind, reader).with_parts(space.stored.part_store()),
                 kind == types::STORED && space.stored.disk().is_some(),
             );
-            self.partial = Some(PartialKey { expire_at, access, decoder, is_stored, cost: 0 });
+            self.partial =
+                Some(PartialKey { expire_at, access, decoder, is_stored, cost: 0, folding: Folding::Working });
             return Ok(());
         };
         let cost = reader.cost();
-        let value =
-            if partial.is_stored { read_reference(reader) } else { partial.decoder.resume(reader, &space.limits) };
+        let value = partial.resume(reader, space);
         partial.cost = partial.cost.saturating_add(reader.cost() - cost);
         let (value, expire_at, access) = (value?, partial.expire_at, partial.access);
         self.partial = None;

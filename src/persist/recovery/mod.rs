@@ -70,6 +70,8 @@ pub trait Target {
     fn compact(&mut self, bytes: usize) -> bool;
     /// Moves values and keys to the store if memory is running out and `maxstorage` allows it.
     fn stage_data(&mut self) {}
+    /// Records that the store has refused staged data.
+    fn note_store_failure(&mut self) {}
     /// Returns the staged keys of the segment at a position to memory, and deletes their pages.
     fn unstage_keys(&mut self, _position: usize) -> Result<(), Failure> {
         Ok(())
@@ -420,6 +422,9 @@ impl Recovery {
     /// Drops the loaded data, and starts to work out the limit that the store needs.
     fn run_out_of_memory(&mut self, needed: usize, target: &mut dyn Target) {
         let mut shortage = Shortage::new(target.usage(), needed);
+        if target.space().stored.is_staging() {
+            shortage.blame_largest(self.keys.undivided_key(), target.space());
+        }
         match self.stage {
             Stage::Chunk(_) | Stage::Patches => shortage.add_snapshot(&self.manifest, self.keys.bytes),
             _ => shortage.add_frame(self.log_frame),

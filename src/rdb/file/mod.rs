@@ -21,7 +21,6 @@
 //! keyspace. [`LiveWriter`] is for exports, and holds one piece whatever the size of a segment or a value.
 //! [`RangePiece`] is for backups, which outlast an instance.
 
-mod fold;
 mod live;
 mod range;
 mod read;

@@ -4,12 +4,12 @@
 //! is never held in memory, and an error leaves the earlier keys loaded. If changes are being logged or replicated,
 //! each key is recorded as a RESTORE command, except for large values if the caller takes a snapshot instead.
 //!
-//! With `maxstorage`, a large list, stream or sorted set moves to the store as it arrives: see `fold.rs`.
+//! With `maxstorage`, a large list, stream or sorted set moves to the store as it arrives: see `rdb::fold`.
 
+use super::super::fold::{fold, orphan, written_bytes};
 use super::super::skip::{Skipper, metadata_class};
 use super::super::{Damage, Decoder, Input, Kind, Name, Reader, crc64, dump, read::module_name, seal, types};
 use super::super::{FOOTER, NEWEST, UNIT, versions};
-use super::fold::{fold, orphan, written_bytes};
 use super::{MAGIC, VALKEY_MAGIC, ops};
 use crate::bytes::number::I64_TEXT;
 use crate::keyspace::{Changes, Expiry, Keyspace, STORES_VALUES, StoredValues, Value};

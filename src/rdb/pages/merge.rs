@@ -6,7 +6,9 @@
 use super::directory::{Directory, Live, PAGE_INFO_BYTES, PageInfo};
 use super::record::Record;
 use super::{CHECKSUM, Outcome, write};
-use crate::keyspace::{Blob, CopyInfo, Counts, Entry, Keyspace, Moves, ORDER_END, PageTable, SEGMENTS, SLOT_SHIFT};
+use crate::keyspace::{
+    Blob, CopyInfo, Counts, Entry, Keyspace, MAX_BATCH, Moves, ORDER_END, PageTable, SEGMENTS, SLOT_SHIFT,
+};
 use crate::memory::{copy_sparing, push_sparing, room_for, sparing};
 use crate::rdb::StoredError;
 
@@ -18,6 +20,10 @@ const MAX_PAGE_BYTES: usize = PAGE_BYTES * 3 / 2;
 
 /// The most bytes of the names of one merge's keys, which the log records.
 pub const MAX_NAME_BYTES: usize = 24 << 10;
+
+/// While data is staged, a merge takes one usual batch for each this much of the memory limit, up to a maximum.
+const MEMORY_PER_BATCH: usize = 2 << 20;
+const MAX_BATCHES: usize = 32;
 
 fn extend(buffer: &mut Vec<u8>, bytes: &[u8]) -> Outcome<()> {
     if buffer.capacity() - buffer.len() < bytes.len() {
@@ -195,13 +201,13 @@ fn split_below<'a, 'e>(keys: &mut &'a [(u32, &'e Entry)], end: u64) -> &'a [(u32
     below
 }
 
-/// The keys for a merge, as far as the log can take their names.
-fn choose_keys(space: &Keyspace, position: usize, moves: Moves) -> Outcome<Vec<(u32, &Entry)>> {
-    let mut keys = space.keys_to_merge(position, moves).map_err(StoredError::NoMemory)?;
+/// The keys for a merge of so many batches, as far as the log can take their names.
+fn choose_keys(space: &Keyspace, position: usize, moves: Moves, batches: usize) -> Outcome<Vec<(u32, &Entry)>> {
+    let mut keys = space.keys_to_merge(position, moves, batches * MAX_BATCH).map_err(StoredError::NoMemory)?;
     let mut bytes = 0;
     keys.retain(|(_, entry)| {
         bytes += entry.key().len();
-        bytes <= MAX_NAME_BYTES
+        bytes <= batches * MAX_NAME_BYTES
     });
     Ok(keys)
 }
@@ -209,18 +215,33 @@ fn choose_keys(space: &Keyspace, position: usize, moves: Moves) -> Outcome<Vec<(
 /// Rewrites the pages of a segment, and adds the resident keys that it `moves`. Returns the names of those, which
 /// have left memory. The caller must log that, together with the page tables. After an error, nothing has changed.
 pub fn merge(space: &mut Keyspace, position: usize, moves: Moves) -> Outcome<Vec<Vec<u8>>> {
-    rewrite(space, position, moves, Output::default())
+    // Each merge visits all resident keys of its segment, which may be all that there are if they share a hash tag. Staging
+    // has no log to limit it, and moves as many keys as memory holds, so it would take quadratic time with the usual batches.
+    if space.stored.is_staging() {
+        let batches = (space.stored.memory_size() / MEMORY_PER_BATCH).clamp(1, MAX_BATCHES);
+        let merged = rewrite(space, position, moves, batches, Output::default());
+        if !matches!(merged, Err(StoredError::NoMemory(_))) {
+            return merged;
+        }
+    }
+    rewrite(space, position, moves, 1, Output::default())
 }
 
 /// Rewrites all pages of a segment without their dead records. Replacing only some rows of SQLite could leave more space unused
 /// than it frees. The caller must log the page tables.
 pub fn compact(space: &mut Keyspace, position: usize) -> Outcome<()> {
-    rewrite(space, position, Moves::NoKeys, Output { is_compaction: true, ..Output::default() }).map(drop)
+    rewrite(space, position, Moves::NoKeys, 1, Output { is_compaction: true, ..Output::default() }).map(drop)
 }
 
-fn rewrite(space: &mut Keyspace, position: usize, moves: Moves, mut output: Output) -> Outcome<Vec<Vec<u8>>> {
+fn rewrite(
+    space: &mut Keyspace,
+    position: usize,
+    moves: Moves,
+    batches: usize,
+    mut output: Output,
+) -> Outcome<Vec<Vec<u8>>> {
     let moves_keys = moves != Moves::NoKeys;
-    let keys = if moves_keys { choose_keys(space, position, moves)? } else { Vec::new() };
+    let keys = if moves_keys { choose_keys(space, position, moves, batches)? } else { Vec::new() };
     if moves_keys && keys.is_empty() {
         return Ok(Vec::new());
     }

@@ -4,7 +4,7 @@ use super::Outcome;
 use super::directory::{Directory, PageInfo};
 use crate::bytes::SlotSet;
 use crate::keyspace::ValueRef;
-use crate::keyspace::{Entry, Keyspace, ORDER_END, Reference, SEGMENTS, SLOT_SHIFT};
+use crate::keyspace::{Entry, Keyspace, MAX_BATCH, ORDER_END, Reference, SEGMENTS, SLOT_SHIFT};
 use crate::memory::{Need, RESERVE, note_shortage};
 use crate::rdb::StoredError;
 use crate::rdb::{VALUES_TOO_LARGE, describe_unreadable, load_value};
@@ -91,7 +91,8 @@ pub fn walk_within(space: &Keyspace, position: usize, orders: Range<u64>, visit:
     let last = directory.page_of(from) + (in_memory / KEYS_PER_PAGE).min(MAX_STEP_PAGES);
     let end = if last < directory.pages { directory.page(last).orders.end.max(from + 1) } else { ORDER_END };
     let end = end.next_multiple_of(Keyspace::ORDER_STEP).min(orders.end);
-    let (residents, end) = space.residents_in_order(position, from, end, &|_| true).map_err(StoredError::NoMemory)?;
+    let (residents, end) =
+        space.residents_in_order(position, from..end, MAX_BATCH, &|_| true).map_err(StoredError::NoMemory)?;
     visit_paged(space, &directory, from..end, visit)?;
     residents.into_iter().for_each(|(_, entry)| visit(entry));
     Ok(end)

@@ -183,7 +183,17 @@ impl Target for Engine {
         // The journal for loading on demand is only an optimization, and may have grown since the data was written, so
         // it is freed first.
         let is_freed = self.on_demand().is_some_and(|(state, space)| state.give_up_journal(space));
-        self.provide_piece(bytes, false) || is_freed || self.stage_excess()
+        if self.provide_piece(bytes, false) || is_freed {
+            return true;
+        }
+        let was_staging = self.keyspace.stored.is_staging();
+        let has_staged = self.stage_excess();
+        if was_staging || !self.keyspace.stored.is_staging() {
+            return has_staged;
+        }
+        // From now on, oversized values can move out too, and the next attempt folds the collection that is being decoded.
+        _ = self.provide_piece(bytes, false);
+        true
     }
 
     fn stage_data(&mut self) {
@@ -191,6 +201,10 @@ impl Target for Engine {
         if self.keyspace.stored.is_active() && (self.keyspace.stored.is_staging() || is_short()) {
             self.stage_excess();
         }
+    }
+
+    fn note_store_failure(&mut self) {
+        Engine::note_store_failure(self);
     }
 
     fn unstage_keys(&mut self, position: usize) -> Result<(), Failure> {

@@ -1,7 +1,8 @@
 //! Folds a collection while it is being decoded, so that it may be larger than memory. `structures::parts` has the design.
 //!
-//! No key has the root yet, so nothing is logged, and only a snapshot can commit its parts. No sweep runs while a file is being
-//! loaded, but one can begin, and would not know these parts. It must therefore start over when the value is complete.
+//! No key has the root yet, so nothing is logged, and only a snapshot can commit its parts. That holds for a file, and for a
+//! recovery that stages data. No sweep runs while a file is being loaded, but one can begin, and would not know these parts. It
+//! must therefore start over when the value is complete.
 
 use crate::keyspace::StoredValues;
 use crate::rdb::StoredError;
@@ -9,16 +10,14 @@ use crate::structures::parts::{Root, Sizes, Step, next_step};
 
 /// Runs all steps that a root needs. Its parts count as live, unless it `is_beside` the keyspace that owns the store. After an
 /// error, the root is intact and the call can be repeated.
-pub(super) fn fold(
-    root: &mut dyn Root,
-    sizes: Sizes,
-    stored: &mut StoredValues,
-    is_beside: bool,
-) -> Result<(), StoredError> {
-    let Some(store) = stored.folding_sizes().and(stored.part_store()).cloned() else { return Ok(()) };
+pub fn fold(root: &mut dyn Root, sizes: Sizes, stored: &mut StoredValues, is_beside: bool) -> Result<(), StoredError> {
+    let Some(store) = stored.part_store().cloned() else { return Ok(()) };
     let mut follows_fold = false;
     while let Some(step) = next_step(root, sizes, follows_fold) {
-        debug_assert!(!matches!(step, Step::Unfold(_) | Step::Merge(_)), "a file has no tombstones");
+        // Only the store's own snapshot has tombstones. They wait for a write to the complete collection.
+        if matches!(step, Step::Unfold(_) | Step::Merge(_)) {
+            break;
+        }
         follows_fold = matches!(step, Step::FoldParts(_));
         let mut flusher = stored.flusher(&store);
         let splice = step.prepare(root, &mut flusher);
