@@ -167,6 +167,7 @@ commands! {
         since "2.0.0", cost "O(M log N), M being the members removed", flags [WRITE],
         args "key@RW.delete start:int stop:int",
         reply "int",
+        marks [BUFFERS_REMOVALS],
         run zremrangebyrank,
     }
     /// Removes the members with scores in a range.
@@ -174,6 +175,7 @@ commands! {
         since "1.2.0", cost "O(M log N), M being the members removed", flags [WRITE],
         args "key@RW.delete min:double max:double",
         reply "int",
+        marks [BUFFERS_REMOVALS],
         run zremrangebyscore,
     }
     /// Removes the members in a lexicographic range. All scores must be equal.
@@ -181,6 +183,7 @@ commands! {
         since "2.8.9", cost "O(M log N), M being the members removed", flags [WRITE],
         args "key@RW.delete min max",
         reply "int",
+        marks [BUFFERS_REMOVALS],
         run zremrangebylex,
     }
     /// Removes and returns the members with the lowest scores.
@@ -188,6 +191,7 @@ commands! {
         since "5.0.0", cost "O(M log N), M being the entries removed", flags [WRITE FAST],
         args "key@RW.access.delete [count:int]",
         reply "[bytes double] | [] | count: [[bytes double]]",
+        marks [BUFFERS_REMOVALS],
         run zpopmin,
     }
     /// Removes and returns the members with the highest scores.
@@ -195,6 +199,7 @@ commands! {
         since "5.0.0", cost "O(M log N), M being the entries removed", flags [WRITE FAST],
         args "key@RW.access.delete [count:int]",
         reply "[bytes double] | [] | count: [[bytes double]]",
+        marks [BUFFERS_REMOVALS],
         run zpopmax,
     }
     /// Removes and returns members of the first non-empty sorted set.
@@ -202,6 +207,7 @@ commands! {
         since "7.0.0", cost "O(K + M log N), K being the keys and M the entries removed", flags [WRITE MOVABLEKEYS],
         args "numkeys:int key@RW.access.delete... where=(MIN | MAX) [COUNT count:int]",
         reply "[bytes [[bytes double]]]?",
+        marks [BUFFERS_REMOVALS],
         run zmpop,
     }
     /// Pops the member with the lowest score from the first non-empty sorted set. Blocks while all are empty.
@@ -209,6 +215,7 @@ commands! {
         since "5.0.0", cost "O(log N)", flags [WRITE FAST BLOCKING],
         args "key@RW.access.delete... timeout:double",
         reply "[bytes bytes double]?",
+        marks [BUFFERS_REMOVALS],
         run bzpopmin,
     }
     /// Pops the member with the highest score from the first non-empty sorted set. Blocks while all are empty.
@@ -216,6 +223,7 @@ commands! {
         since "5.0.0", cost "O(log N)", flags [WRITE FAST BLOCKING],
         args "key@RW.access.delete... timeout:double",
         reply "[bytes bytes double]?",
+        marks [BUFFERS_REMOVALS],
         run bzpopmax,
     }
     /// Like ZMPOP, but blocks while all sorted sets are empty.
@@ -224,6 +232,7 @@ commands! {
         flags [WRITE BLOCKING MOVABLEKEYS],
         args "timeout:double numkeys:int key@RW.access.delete... where=(MIN | MAX) [COUNT count:int]",
         reply "[bytes [[bytes double]]]?",
+        marks [BUFFERS_REMOVALS],
         run bzmpop,
     }
     /// Returns random members of a sorted set. A negative count allows duplicates.

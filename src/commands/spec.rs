@@ -121,6 +121,8 @@ pub mod marks {
     pub const VALIDATES: u32 = 1 << 27;
     /// Only exports and backups send the command, so HOTKEYS does not count it.
     pub const EXPORTS: u32 = 1 << 28;
+    /// The command removes elements that it does not name, and a collection in parts may have to buffer each removal.
+    pub const BUFFERS_REMOVALS: u32 = 1 << 29;
 
     /// The names of the marks that code generation reads.
     pub const NAMES: &[(u32, &str)] = &[

@@ -271,6 +271,7 @@ commands! {
         args "key@RW.delete trim=(strategy=(MAXLEN | MINID) [operator=(= | ~)] threshold [LIMIT count:int] [condition=(KEEPREF | DELREF | ACKED)])",
         reply "int",
         tips "nondeterministic_output",
+        marks [BUFFERS_REMOVALS],
         run xtrim,
     }
 }

@@ -111,6 +111,7 @@ crate::commands! {
         since "1.0.0", cost "O(N) in the list's length", flags [WRITE],
         args "key@RW.delete count:int element",
         reply "int",
+        marks [BUFFERS_REMOVALS],
         run lrem,
     }
     /// Inserts an element before or after the first one that equals the pivot.

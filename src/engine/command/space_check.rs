@@ -2,6 +2,9 @@
 //!
 //! A command changes memory before its effects are stored, so a write that turns out not to fit costs a restart. Once the
 //! store has been full, each write is therefore checked first. Space that `residency/full_store.rs` would free counts as free.
+//!
+//! A removal from a collection in parts first adds to its root: an unfolded leaf, tombstones or edits. The parts that it drops
+//! pay for that, unless a COPY shares them. Such a removal is therefore checked like a write that adds data.
 
 use super::may_write::visit_request;
 use super::table::Command;
@@ -10,6 +13,7 @@ use crate::engine::residency::KeyUse;
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Entry, SEGMENTS};
 use crate::persist::measure_snapshot;
+use crate::rdb::SWEEP_READER;
 use crate::resp::{Args, Fault};
 
 /// Data is added only while this much is free. The rest is for the log of other writes, such as deletions.
@@ -32,6 +36,12 @@ const MIN_GAIN_SHARE: u64 = 64;
 /// The bytes that the log adds to each argument.
 const LOGGED_ARGUMENT: usize = 8;
 
+/// A removal unfolds up to this many times the size of a leaf: one at each end, which can have twice the usual size.
+const UNFOLDED_LEAVES: u64 = 4;
+
+/// Named elements add up to this many times their size to a root. A sorted set returns to memory if its edits would take more.
+const NAMED_GROWTH: u64 = 10;
+
 /// How much data a write adds.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Growth {
@@ -51,6 +61,19 @@ pub(in crate::engine) struct SpaceCheck {
     /// At the last check, the reserve was neither free nor evictable. Merging keys into pages would use it up.
     pub is_short: bool,
     measured: Option<Measurement>,
+    /// Keys shared parts at the last check.
+    had_shared_parts: bool,
+    /// The orphaned bytes that a copy may still have. Only a sweep can tell.
+    doubtful_orphans: u64,
+}
+
+/// What the removals of a request add to the roots of collections in parts.
+#[derive(Default)]
+struct RootGrowth {
+    /// An upper bound.
+    bytes: u64,
+    /// It may not fit, and frees no space in return.
+    is_lasting: bool,
 }
 
 /// The size of a snapshot, and the memory that its data took.
@@ -58,6 +81,13 @@ pub(in crate::engine) struct SpaceCheck {
 struct Measurement {
     snapshot: u64,
     resident: u64,
+}
+
+impl RootGrowth {
+    /// The growth and the size of a write with these removals.
+    fn added_to(self, growth: Growth, bytes: u64) -> (Growth, u64) {
+        if self.is_lasting { (Growth::Data, bytes + self.bytes) } else { (growth, bytes) }
+    }
 }
 
 fn growth_of(spec: &Spec) -> Growth {
@@ -100,14 +130,99 @@ impl Engine {
         if growth == Growth::None && self.takes_paged_key(id, command.spec, args) {
             growth = Growth::Incidental;
         }
+        let db = self.database_of(id);
+        let mut roots = RootGrowth::default();
+        self.add_root_growth(&mut roots, db, command.spec, args);
+        if let Some(transaction) = self.sessions.caller(id).transaction.take_if(|_| command.spec.name == "exec") {
+            for (command, args) in &transaction.queue {
+                self.add_root_growth(&mut roots, db, command.spec, args.args());
+            }
+            self.sessions.caller(id).transaction = Some(transaction);
+        }
+        let (growth, bytes) = roots.added_to(growth, bytes);
         self.make_space(growth, bytes).then_some(()).ok_or(Fault::STORAGE_FULL)
     }
 
     /// The check for the first write of a script. Any other write may follow it, and can no longer be refused.
     #[cold]
-    pub(in crate::engine) fn check_space_in_script(&mut self, spec: &Spec, args: Args) -> Result<(), Fault> {
-        let growth = growth_of(spec).max(Growth::Incidental);
-        self.has_space(growth, logged_bytes(args)).then_some(()).ok_or(Fault::STORAGE_FULL)
+    pub(in crate::engine) fn check_space_in_script(
+        &mut self,
+        id: SessionId,
+        spec: &Spec,
+        args: Args,
+    ) -> Result<(), Fault> {
+        let db = self.database_of(id);
+        let mut roots = RootGrowth::default();
+        self.add_root_growth(&mut roots, db, spec, args);
+        let (growth, bytes) = roots.added_to(growth_of(spec).max(Growth::Incidental), logged_bytes(args));
+        self.has_space(growth, bytes).then_some(()).ok_or(Fault::STORAGE_FULL)
+    }
+
+    /// Whether the log still fits beside the parts that a step has just written, with a record of `bytes`. If a copy shares
+    /// the parts that the step replaces, no rewrite could get that space back.
+    pub(in crate::engine) fn has_space_after_step(&self, bytes: usize) -> bool {
+        let is_checked = self.space_check.is_on && self.keyspace.stored.may_share_parts();
+        !is_checked || self.is_free(bytes as u64 + MIN_RESERVE)
+    }
+
+    /// Whether the store can take `bytes` after the writes that are waiting, without freeing any space.
+    fn is_free(&self, bytes: u64) -> bool {
+        let waiting = self.persist.log.waiting_bytes() as u64;
+        self.keyspace.stored.disk().is_none_or(|disk| disk.store.has_space(waiting + bytes))
+    }
+
+    /// Adds the removals of one command.
+    fn add_root_growth(&mut self, roots: &mut RootGrowth, db: usize, spec: &Spec, args: Args) {
+        if !self.keyspace.stored.may_share_parts() || spec.is_marked(marks::IGNORES_VALUES) {
+            return;
+        }
+        let max_bytes = if spec.is_marked(marks::BUFFERS_REMOVALS) {
+            self.memory.hard_limit() as u64
+        } else {
+            UNFOLDED_LEAVES * self.keyspace.stored.part_sizes().leaf_bytes() as u64 + NAMED_GROWTH * logged_bytes(args)
+        };
+        spec.visit_keys(args, &mut |index, usage| {
+            let Some(key) = args.get(index).filter(|_| usage.starts_with("RW") && usage.contains("delete")) else {
+                return;
+            };
+            // The command reports a failure when it loads the key again.
+            _ = self.load_for_key(db, key, KeyUse::Lookup);
+            let Some(entry) = self.keyspace.find(db, key).filter(|entry| entry.value().has_parts()) else { return };
+            roots.bytes += entry.stored_bytes().min(max_bytes);
+            if roots.is_lasting || self.is_free(roots.bytes + RESERVE) || !self.has_shared_parts() {
+                return;
+            }
+            // Loading the other chunks may have moved the key out.
+            _ = self.load_for_key(db, key, KeyUse::Lookup);
+            let space = &self.keyspace;
+            roots.is_lasting = space.find(db, key).is_some_and(|entry| space.shares_parts(entry, SWEEP_READER));
+        });
+    }
+
+    /// Whether any keys share parts. The orphans so far are doubtful if they do, or did at the last call.
+    fn has_shared_parts(&mut self) -> bool {
+        let has_shared_parts = self.keyspace.stored.may_share_parts()
+            && self.load_all_chunks().is_ok()
+            && self.keyspace.has_shared_parts(SWEEP_READER);
+        let orphaned = self.keyspace.stored.orphaned_bytes();
+        let check = &mut self.space_check;
+        if has_shared_parts || check.had_shared_parts {
+            check.doubtful_orphans = orphaned;
+        } else if orphaned < check.doubtful_orphans {
+            check.doubtful_orphans = 0;
+        }
+        check.had_shared_parts = has_shared_parts;
+        has_shared_parts
+    }
+
+    /// The orphaned bytes that a sweep is certain to free. If there are others, a sweep becomes due.
+    fn certain_orphans(&mut self) -> u64 {
+        self.has_shared_parts();
+        let doubtful = self.space_check.doubtful_orphans;
+        if doubtful > 0 {
+            self.keyspace.stored.update(|ledger| ledger.needs_sweep = true);
+        }
+        self.keyspace.stored.orphaned_bytes() - doubtful
     }
 
     /// Whether a write would copy a key from its page to the log.
@@ -151,9 +266,11 @@ impl Engine {
         if disk.store.has_space(needed) {
             return true;
         }
-        let stored = &self.keyspace.stored;
-        let unused = stored.released_bytes() + stored.orphaned_bytes();
-        let needed = needed.saturating_sub(unused + self.evictable_storage(needed));
+        let needed = needed.saturating_sub(self.keyspace.stored.released_bytes() + self.evictable_storage(needed));
+        if needed == 0 {
+            return true;
+        }
+        let needed = needed.saturating_sub(self.certain_orphans());
         if needed == 0 {
             return true;
         }

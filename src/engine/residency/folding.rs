@@ -9,6 +9,7 @@ use crate::engine::Engine;
 use crate::engine::memory::MAX_KEY;
 use crate::keyspace::{Entry, Handle, Unfolded, Words};
 use crate::memory::copy_sparing;
+use crate::rdb::SWEEP_READER;
 use crate::resp::{Args, Fault};
 use crate::structures::parts::{ForKey, Root, Sizes, Step, StoredError, next_step};
 use crate::structures::sorted_set::SortedSet;
@@ -83,12 +84,17 @@ impl Engine {
 
     /// Merges the edits of the sorted set that has the most, as far as the store has room. Returns whether it has merged any.
     pub(super) fn merge_for_storage(&mut self) -> bool {
+        let has_copies = self.keyspace.has_shared_parts(SWEEP_READER);
         let space = &self.keyspace;
         let edit_bytes = |entry: &Entry| entry.root().and_then(Root::sorted_set).map_or(0, SortedSet::edit_bytes);
-        let entries = (0..space.databases()).flat_map(|db| space.database(db).iter().map(move |entry| (db, entry)));
+        // A copy keeps the old leaves, so the new ones would take the space of the snapshot.
+        let frees_space =
+            |entry: &&Entry| edit_bytes(entry) > 0 && !(has_copies && space.shares_parts(entry, SWEEP_READER));
+        let entries_of = |db| space.database(db).iter().filter(frees_space).map(move |entry| (db, entry));
+        let entries = (0..space.databases()).flat_map(entries_of);
         let Some((db, entry)) = entries.max_by_key(|(_, entry)| edit_bytes(entry)) else { return false };
         let (key, before) = (space.handle(db, entry.key()), edit_bytes(entry));
-        if before == 0 || !self.may_move_out() {
+        if !self.may_move_out() {
             return false;
         }
         self.tidy_root(key, self.keyspace.stored.part_sizes().for_short_storage(), &mut { usize::MAX });
@@ -144,6 +150,10 @@ impl Engine {
             let record = splice.encode(root, SPLICE);
             let record = record.filter(|record| self.persist.is_room_in_log(key.len() + record.len() + 64));
             Ok((record.ok_or(StoredError::NoMemory(splice.max_size()))?, splice))
+        });
+        let prepared = prepared.and_then(|(record, splice)| {
+            let fits = self.has_space_after_step(key.len() + record.len());
+            fits.then_some((record, splice)).ok_or_else(|| StoredError::Store("storage is full".into()))
         });
         self.keyspace.stored.end_writing(&flusher, prepared.is_ok());
         let (record, splice) = prepared?;

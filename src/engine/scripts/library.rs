@@ -320,7 +320,7 @@ impl Engine {
                 return Err(Fault::lacking_room(self.keyspace.stored.is_full()));
             }
             if self.space_check.is_on && request.writes() {
-                self.check_space_in_script(spec, args)?;
+                self.check_space_in_script(id, spec, args)?;
             }
         }
         if self.cluster.is_enabled() && spec.visits_keys() {

@@ -55,6 +55,13 @@ impl Marking {
         Some(marking)
     }
 
+    /// Takes the trees of one value. Returns `None` if there is no memory for them.
+    pub(super) fn of(value: ValueRef) -> Option<Self> {
+        let mut marking = Marking::default();
+        add_trees(&mut marking.trees, value)?;
+        Some(marking)
+    }
+
     pub(super) fn heap_bytes(&self) -> usize {
         (self.trees.capacity() + self.pending.capacity()) * size_of::<Tree>()
     }

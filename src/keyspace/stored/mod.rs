@@ -24,6 +24,7 @@ mod reclaim;
 mod reference;
 mod residents;
 mod scan;
+mod sharing;
 mod staging;
 
 pub use cache::Handle;

@@ -4,6 +4,7 @@
 //! A root's parts count as live while its key has them, twice if a copy shares them. Afterwards they are orphans. A wrong
 //! total therefore only moves a sweep, which counts again.
 
+use super::sharing::SharedParts;
 use super::{Disk, Handle, IS_BUILT, Reference, StoredValues};
 use crate::keyspace::{Entry, Keys, Keyspace, ValueRef};
 use crate::memory::{Mover, Relocate, push_sparing};
@@ -20,6 +21,7 @@ const MAX_UNTIDY: usize = 64;
 #[derive(Default)]
 pub(super) struct Parts {
     pub(super) store: Option<PartStore>,
+    pub(super) shared: Option<SharedParts>,
     sizes: Sizes,
     untidy: Vec<Handle>,
     /// One of those is a sorted set whose writes get slower until its steps run.
@@ -37,6 +39,7 @@ impl Relocate for Parts {
     fn relocate(&mut self, mover: &mut Mover) {
         self.store.iter().for_each(|store| _ = store.drop_cached());
         mover.vector(&mut self.untidy);
+        self.shared.iter_mut().for_each(|shared| mover.vector(&mut shared.ids));
     }
 }
 
@@ -275,6 +278,7 @@ impl Keys<'_> {
         self.space.stored.note_shared_parts();
         if !self.space.replays {
             self.space.stored.count_parts(value.part_bytes());
+            self.space.stored.parts.iter_mut().for_each(|parts| parts.shared = None);
         }
     }
 
