@@ -39,7 +39,8 @@ enum Progress {
 impl Engine {
     /// Allows more steps for a write that may have added many nodes or tombstones.
     pub(super) fn allow_steps_for(&mut self, args: Args) {
-        if self.keyspace.stored.next_untidy().is_some() {
+        // Steps that add up while the store fails would all fall to the first command after that.
+        if self.keyspace.stored.next_untidy().is_some() && self.is_store_writable() {
             let leaves = args.size() / self.keyspace.stored.part_sizes().leaf_bytes();
             self.residency.extra_steps = self.residency.extra_steps.saturating_add(2 * (args.len() + leaves));
         }

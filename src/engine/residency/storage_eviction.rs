@@ -15,7 +15,8 @@ const MIN_PAGED_BATCH: usize = 32;
 impl Engine {
     /// Evicts a batch of keys because the stored values exceed `maxstorage`. Returns false if none can be evicted.
     ///
-    /// Evicting paged keys is slow, so a command only keeps the excess from growing, and then reduces it by a short batch.
+    /// Evicting paged keys is slow, even for their values, so a command only keeps the excess from growing, and then reduces it
+    /// by a short batch.
     #[cold]
     pub(in crate::engine) fn make_room_in_storage(&mut self, is_for_write: bool) -> bool {
         if self.expiry.may_defer() {
@@ -29,7 +30,8 @@ impl Engine {
         for evicted in 0..MAX_BULK {
             let stored = &self.keyspace.stored;
             let keys_count = stored.counted_key_bytes() > 0;
-            let has_done_share = keys_count && evicted >= MIN_PAGED_BATCH && stored.excess() <= tolerated;
+            let reads_pages = keys_count || stored.paged().values > 0;
+            let has_done_share = reads_pages && evicted >= MIN_PAGED_BATCH && stored.excess() <= tolerated;
             if !stored.is_full() || has_done_share || !self.can_record_evictions(false) {
                 break;
             }
