@@ -8,7 +8,7 @@
 //! 1. [`resp`] parses the request from the client's bytes.
 //! 2. [`engine`] runs the admission checks, such as authentication, ACLs and `maxmemory`, and calls the handler.
 //! 3. The handler, declared with its command in [`mod@commands`], reads and changes the [`keyspace`], whose values are
-//!    built from [`structures`].
+//!    built from [`structures`]. It edits lists, sorted sets and streams through [`collections`].
 //! 4. [`persist`] records the changes in the append-only log and in snapshots.
 //!
 //! # Layers
@@ -29,6 +29,7 @@ pub mod structures;
 pub mod keyspace;
 pub mod rdb;
 pub mod persist;
+pub mod collections;
 pub mod commands;
 pub mod lua;
 pub mod cluster;

@@ -1,7 +1,7 @@
 //! Checks the layering of the crate.
 //!
 //! `src/lib.rs` lists the top-level modules from the lowest layer to the highest, and each imports only those before it.
-//! Inside the engine, neither imports nor calls may form a cycle.
+//! Inside the engine, neither imports nor calls may form a cycle. Command handlers do not know how a collection is stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -229,6 +229,71 @@ fn only_one_file_of_the_engine_evicts_keys() {
     let evicts = |text: &str| [".evict_among(", ".evict_many(", ".evict_large("].iter().any(|call| text.contains(call));
     files.retain(|(name, text)| !name.starts_with("src/keyspace/") && evicts(text));
     assert_eq!(files.iter().map(|(name, _)| name).collect::<Vec<_>>(), ["src/engine/memory/eviction.rs"]);
+}
+
+/// The folders that use collections without knowing whether they are in parts.
+const ABOVE_PARTS: [&str; 2] = ["src/commands", "src/engine/cluster"];
+
+/// This file keeps its own buffer in the store of the parts. It handles no collection.
+const BACKLOG: &str = "src/engine/cluster/backlog.rs";
+
+/// The names through which code could tell, other than those with "part" or "unfold" in them.
+const REVEALING_NAMES: [&str; 9] =
+    ["IS_BUILT", "Root", "Splice", "Totals", "copy_members", "copy_spans", "excerpt", "totals", "trusts_ids"];
+
+/// The first name in a line of code that concerns parts. A variable named `part` or `parts` does not.
+fn name_of_parts(line: &str) -> Option<&str> {
+    let path = ["::parts", "parts::", "mod parts", ".parts(", ".part("].into_iter().find(|path| line.contains(path));
+    let is_revealing = |name: &&str| {
+        let is_compound = name.contains('_') && name.split('_').any(|word| word == "part" || word == "parts");
+        is_compound && *name != "sort_part"
+            || name.starts_with("Part") && !name.starts_with("Partial")
+            || name.contains("unfold")
+            || REVEALING_NAMES.contains(name)
+    };
+    path.or_else(|| line.split(|c| !is_word(c)).find(is_revealing))
+}
+
+#[test]
+fn callers_of_collections_do_not_know_about_parts() {
+    for line in ["if set.has_parts() {", "use crate::structures::parts::Read;", "list.part_at(0)", "unfold(keys)"] {
+        assert!(name_of_parts(line).is_some(), "{line} is recognized");
+    }
+    let mut files = Vec::new();
+    ABOVE_PARTS.iter().for_each(|folder| sources(Path::new(folder), &mut files));
+    for (name, text) in files.iter().filter(|(name, _)| !name.contains("tests") && name != BACKLOG) {
+        for (number, line) in text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {
+            if let Some(found) = name_of_parts(line) {
+                panic!("{name}:{}: `{found}` belongs in the collection's type or in src/collections", number + 1);
+            }
+        }
+    }
+}
+
+/// The modules directly inside a layer, each with the others that it or its submodules import by name.
+fn imports_within(layer: &str) -> BTreeMap<String, BTreeSet<String>> {
+    let mut files = Vec::new();
+    sources(&Path::new("src").join(layer), &mut files);
+    let prefix = format!("crate::{layer}::");
+    let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for (name, text) in files.iter().filter(|(name, _)| !name.contains("test")) {
+        let path: Vec<_> = name.trim_end_matches(".rs").split('/').skip(2).filter(|part| *part != "mod").collect();
+        let Some(module) = path.first() else { continue };
+        let code = code_of(text).replace(&"super::".repeat(path.len()), &prefix);
+        let used = names_after(&code, &prefix).into_iter().filter(|used| used != module);
+        imports.entry(module.to_string()).or_default().extend(used.map(str::to_owned));
+    }
+    imports
+}
+
+#[test]
+fn command_families_and_collections_import_each_other_without_cycles() {
+    for (layer, module, used) in [("commands", "geo", "sorted_sets"), ("collections", "list", "effect")] {
+        let imports = imports_within(layer);
+        assert!(imports[module].contains(used), "imports are recognized");
+        let graph = imports.iter().map(|(module, used)| (module.clone(), used.iter().map(String::as_str).collect()));
+        assert_no_cycle(graph.collect(), "import");
+    }
 }
 
 /// Fails if a graph has a cycle. It maps each node to the nodes that it uses.

@@ -1,6 +1,6 @@
 //! The interface between the engine and the handlers of data commands: context, outcomes and argument parsing.
 
-use super::size::Size;
+use crate::collections::Room;
 use crate::keyspace::Keys;
 use crate::memory::{Need, note_shortage};
 use crate::resp::{Args, Fault, Reply};
@@ -72,43 +72,6 @@ impl Context<'_> {
             return Err(Fault::NO_MEMORY);
         }
         Ok(())
-    }
-}
-
-/// Lets a command check for memory that it would otherwise allocate without being able to fail.
-pub trait Room {
-    /// Succeeds if the command can allocate all of `need`. Otherwise the command must return the error without having
-    /// changed anything. The engine then makes room and runs it again, if that is possible.
-    fn reserve(&mut self, need: &Need) -> Result<(), Fault>;
-
-    /// After running out of memory, reports what the command would have reserved later, so that the engine frees enough
-    /// for both.
-    fn expect(&self, _need: &Need) {}
-
-    /// The bytes that the engine uses, or 0 if that is not known.
-    fn used(&self) -> usize {
-        0
-    }
-
-    /// The most bytes that the engine may use.
-    fn limit(&self) -> usize {
-        usize::MAX
-    }
-
-    /// Adds to a [`Need`] the memory for effects of this size, which the command records with [`Keys::effect`].
-    fn add_effects(&self, _need: &mut Need, _size: Size) {}
-}
-
-/// The [`Room`] of a command that runs outside the engine's admission, and records no effects.
-pub struct PlainRoom;
-
-impl Room for PlainRoom {
-    fn reserve(&mut self, need: &Need) -> Result<(), Fault> {
-        if need.fits() {
-            return Ok(());
-        }
-        note_shortage(need.clone(), 0);
-        Err(Fault::NO_MEMORY)
     }
 }
 

@@ -2,7 +2,7 @@
 //! Redis in both directions.
 
 use super::{Context, DataHandler, Handled, Options, Outcome, Room, Size, int};
-use crate::keyspace::{Class, Value, ValueRef};
+use crate::keyspace::{Class, Value};
 use crate::memory::{Need, RESERVE, UNCHECKED, grow_buffer, note_progress, note_shortage, room_for};
 use crate::rdb;
 use crate::resp::{Args, Fault, is_lost, lost, lost_bytes};
@@ -49,8 +49,7 @@ const COMPRESSOR: usize = 3 * RESERVE + UNCHECKED / 16;
 fn dump(ctx: &mut Context, args: Args) -> Handled {
     match ctx.keys.read(args.at(1)) {
         Some(value) => {
-            let is_long =
-                matches!(value, ValueRef::Str(text) if text.len() > UNCHECKED) || value.is_large() || value.has_parts();
+            let is_long = value.may_serialize_long();
             let (mark, lacks_table) = (ctx.reply.defer(), is_long && !rdb::can_compress());
             rdb::dump_in_pieces(value, &mut |piece| ctx.reply.raw(piece)).map_err(|error| error.for_key(args.at(1)))?;
             ctx.reply.fill_bulk(mark);

@@ -4,7 +4,8 @@
 //! allocation reports the memory that the whole command needs, including its reply or stored value.
 
 use super::Size;
-use crate::memory::{Need, UNCHECKED, note_list, note_shortage, room_for, sparing};
+pub(super) use crate::collections::{argument_list, list_arguments};
+use crate::memory::{Need, note_list, note_shortage, room_for, sparing};
 use crate::resp::Fault;
 use crate::structures::order::sort_part;
 use hashbrown::HashTable;
@@ -220,22 +221,4 @@ impl<'o, T> Top<'o, T> {
         self.items.drain(..range.start);
         self.items
     }
-}
-
-/// An empty vector for `count` parsed arguments. Growing one by doubling would take more memory than admission
-/// reserved.
-pub fn argument_list<T>(count: usize) -> Result<Vec<T>, Fault> {
-    match count * size_of::<T>() <= UNCHECKED / 4 {
-        true => Ok(Vec::with_capacity(count)),
-        false => room_for(count).ok_or(Fault::NO_MEMORY),
-    }
-}
-
-/// Collects parsed arguments into an [`argument_list`], up to the first error.
-pub fn list_arguments<T>(items: impl Iterator<Item = Result<T, Fault>>) -> Result<Vec<T>, Fault> {
-    let mut list = argument_list(items.size_hint().1.unwrap_or(0))?;
-    for item in items {
-        list.push(item?);
-    }
-    Ok(list)
 }

@@ -6,8 +6,9 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-use super::sorted_sets::{Edit, change_members, score_in, update_member};
+use super::sorted_sets::{score_in, update_member};
 use super::{Context, DataHandler, Handled, Outcome, double};
+use crate::collections::sorted_set;
 use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::geohash::{self, Point};
@@ -201,21 +202,13 @@ fn geoadd(ctx: &mut Context, args: Args) -> Handled {
         }
         Ok(added + updated > 0)
     };
-    match ctx.keys.sorted_set_mut(key)? {
-        Some(set) if set.has_parts() => change_members(ctx, key, members, Edit::Add(&mut apply))?,
-        Some(set) => {
-            if !ctx.pass.is_measuring() {
-                set.prepare(words / 3, &limits);
-            }
-            apply(set)?;
-        }
-        None if xx => {}
-        None => {
-            ctx.pass.validated()?;
-            let mut set = SortedSet::sized(words / 3, args.at(at + 2).len(), &limits);
-            apply(&mut set)?;
-            ctx.keys.put(key, Value::SortedSet(set));
-        }
+    let expected = if pass.is_measuring() { 0 } else { words / 3 };
+    let exists = sorted_set::update(&mut ctx.keys, ctx.room, key, members, expected, &mut apply)?;
+    if !exists && !xx {
+        pass.validated()?;
+        let mut set = SortedSet::sized(words / 3, args.at(at + 2).len(), &limits);
+        apply(&mut set)?;
+        ctx.keys.put(key, Value::SortedSet(set));
     }
     if added + updated > 0 {
         ctx.keys.modified(key, Class::SORTED_SET, "zadd");

@@ -10,6 +10,7 @@ pub use walk::page_of_scan;
 
 use super::{Context, DataHandler, Handled, Outcome, database};
 use crate::bytes::number::parse_i64;
+use crate::collections::put_copy;
 use crate::keyspace::{Class, Entry, Keys};
 use crate::resp::{Args, Fault};
 use expiry::{expire, expireat, expiretime, persist, pexpire, pexpireat, pexpiretime, pttl, ttl};
@@ -396,8 +397,7 @@ fn copy(ctx: &mut Context, args: Args) -> Handled {
         entry.map(Entry::to_value).is_some_and(|value| {
             let mut keys = ctx.keys.other(db);
             let replaced = keys.vacate(destination);
-            keys.share_parts(value.view());
-            keys.put(destination, value);
+            put_copy(&mut keys, destination, value);
             if expiry.is_some() {
                 keys.set_expiry(destination, expiry);
             }

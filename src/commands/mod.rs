@@ -44,9 +44,9 @@
 //! - A command that stores its arguments has the mark `VALIDATES`, and calls `ctx.pass.validated()?` between its last
 //!   check and its first change, so that no key is evicted for a write that is then refused.
 //!
-//! # Collections in parts
-//! With `maxstorage`, reading a list or a stream can fail. Finish reading before the first change, and call `parts::unfold` for
-//! the parts that a change needs in memory. Test it after `DEBUG PART-SIZE 32`, with small nodes.
+//! # Lists, sorted sets and streams
+//! With `maxstorage`, reading one of these can fail, so finish reading before the first change. Make the change through
+//! [`crate::collections`], which knows how the value is stored. Test it after `DEBUG PART-SIZE 32`, with small nodes.
 //!
 //! # Keys that are not arguments
 //! The engine loads only the keys that `args` declares. With `maxstorage`, any other key or value may be in the store, and
@@ -93,10 +93,8 @@ pub mod json {
 }
 pub mod keys;
 pub mod lists;
-pub mod parts;
 mod scan;
 pub mod sets;
-mod size;
 pub mod sort;
 mod sort_offset;
 pub mod sorted_sets;
@@ -107,11 +105,10 @@ mod testing;
 #[cfg(test)]
 mod validation_tests;
 
+pub use crate::collections::{PlainRoom, Room, Size};
 pub use context::{
-    Context, DataHandler, Handled, Options, Outcome, Pass, PlainRoom, Room, TimeoutReply, Wait, database, deadline,
-    double, int, int_in,
+    Context, DataHandler, Handled, Options, Outcome, Pass, TimeoutReply, Wait, database, deadline, double, int, int_in,
 };
-pub use size::Size;
 
 /// The optional command families. Each row has a name prefix of the commands that can appear in a log, a description
 /// for error messages, and whether this build includes the family.

@@ -5,16 +5,15 @@
 //! memory use is proportional to the result. The total size of the values that GET returns is bounded.
 
 use super::gather::{Top, argument_list, reply_need, sortable};
-use super::parts::{copy_spans, whole_copy};
 use super::sort_offset::skip;
 use super::{Context, DataHandler, Handled, Options, Outcome, Room, Size, int};
 use crate::bytes::number::{I64_TEXT, parse_f64};
+use crate::collections::Elements;
 use crate::keyspace::{Class, Event, Keys, StrRef, Value, ValueRef};
 use crate::memory::{Need, UNCHECKED, allocated, list_growth, missed, note_shortage, sparing};
 use crate::resp::{Args, Fault, Reply, is_lost};
 use crate::structures::list::{End, Fill, List};
 use crate::structures::listpack::Item;
-use crate::structures::sorted_set::Span;
 use std::cmp::Ordering;
 
 crate::commands! {
@@ -225,10 +224,16 @@ fn sort_key(ctx: &mut Context, args: Args, stores: bool) -> Handled {
         None | Some(ValueRef::List(_) | ValueRef::Set(_) | ValueRef::SortedSet(_)) => {}
         Some(_) => return Err(Fault::WrongType),
     }
-    let whole = if ctx.keys.may_have_parts() { copy_from_parts(ctx, args.at(1), &mut plan)? } else { None };
     let Context { keys, reply, room, .. } = ctx;
-    let list = keys.lend(args.at(1), |keys, value| {
-        let value = whole.as_ref().or(value);
+    let range = |len| plan.range(len);
+    let source = Elements::read(keys, *room, args.at(1), plan.unsorted.then_some((&range, plan.descending)))?;
+    if let Some((offset, _)) = &mut plan.limit {
+        *offset -= source.skipped() as i64;
+    }
+    if plan.store.is_some() {
+        source.note_logged(keys);
+    }
+    let list = source.lend(keys, |keys, value| {
         if let Some(value) = value.filter(|_| !plan.unsorted) {
             want_values(keys, &plan, plan.by.as_slice(), &mut elements(value.view(), 0, false))?;
         }
@@ -255,25 +260,6 @@ fn sort_key(ctx: &mut Context, args: Args, stores: bool) -> Handled {
     ctx.keys.modified(key, Class::LIST, "sortstore");
     ctx.keys.dirty(count as u64 - 1);
     Ok(Outcome::Done)
-}
-
-/// A copy of a collection in parts. A sorted set that keeps its order is copied only within LIMIT, which the plan then loses.
-fn copy_from_parts(ctx: &mut Context, key: &[u8], plan: &mut Plan) -> Result<Option<Value>, Fault> {
-    let copy = match ctx.keys.held(key) {
-        Some(ValueRef::SortedSet(set)) if set.has_parts() && plan.unsorted => {
-            let range = plan.range(set.len());
-            let span = Span { start: range.start, count: range.len() };
-            let span = if plan.descending { span.mirrored(set.len()) } else { span };
-            plan.limit = None;
-            Some(Value::SortedSet(copy_spans(ctx.room, key, set, &[span])?))
-        }
-        _ => whole_copy(ctx, key)?,
-    };
-    if copy.is_some() && plan.store.is_some() {
-        let bytes = ctx.keys.held(key).map_or(0, ValueRef::part_bytes);
-        ctx.keys.space().count_replay_reads(bytes);
-    }
-    Ok(copy)
 }
 
 /// The elements of a value from a position on. A list or a sorted set can be walked in reverse.

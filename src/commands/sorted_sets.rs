@@ -2,25 +2,22 @@
 //!
 //! This file declares the commands and implements those on single members. [`ranges`] has ranges by rank, score and
 //! member, [`combine`] has unions, intersections and differences, and [`pops`] has pops, ZRANDMEMBER and ZSCAN.
-//! [`edits`] changes a set that is in parts.
 
 mod combine;
-mod edits;
 mod pops;
 mod ranges;
 #[cfg(test)]
 mod tests;
 
 use super::{Context, DataHandler, Handled, Outcome, Pass, double};
+use crate::collections::sorted_set;
 use crate::keyspace::{Class, Value};
 use crate::resp::{Args, Fault, Reply};
 use crate::structures::Limits;
 use crate::structures::listpack::Item;
-use crate::structures::parts::{ForKey, Read};
 use crate::structures::sorted_set::{Change, SortedSet, Span};
-pub(super) use combine::{SCORE_TEXT, need_to_store, record_stored};
+use crate::structures::{ForKey, Read};
 use combine::{zdiff, zdiffstore, zinter, zintercard, zinterstore, zunion, zunionstore};
-pub(super) use edits::{Edit, change_members, estimate, replay as replay_edits};
 use pops::{bzmpop, bzpopmax, bzpopmin, zmpop, zpopmax, zpopmin, zrandmember, zscan};
 use ranges::{
     zcount, zlexcount, zrange, zrangebylex, zrangebyscore, zrangestore, zremrangebylex, zremrangebyrank,
@@ -337,11 +334,7 @@ fn write_entry(reply: &mut Reply, member: Item, score: f64, scores: bool) {
 /// Writes all entries of a range as an array.
 fn write_range(reply: &mut Reply, set: &SortedSet, span: Span, reverse: bool, scores: bool) -> Read<()> {
     open_entries(reply, span.count, scores);
-    let has_parts = set.has_parts();
-    set.visit(span, reverse, |member, score| {
-        write_entry(reply, member, score, scores);
-        !(has_parts && reply.is_hopeless())
-    })
+    sorted_set::write_span(reply, set, span, reverse, |reply, member, score| write_entry(reply, member, score, scores))
 }
 
 /// The score of a member of a set that may be missing.
@@ -472,23 +465,14 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
         }
         Ok(added + updated > 0)
     };
-    match ctx.keys.sorted_set_mut(key)? {
-        Some(set) if set.has_parts() => {
-            change_members(ctx, key, args.iter_from(at + 1).step_by(2), Edit::Add(&mut apply))?
-        }
-        Some(set) => {
-            if !ctx.pass.is_measuring() {
-                set.prepare(words / 2, &limits);
-            }
-            apply(set)?;
-        }
-        None if xx => {}
-        None => {
-            ctx.pass.validated()?;
-            let mut set = SortedSet::sized(words / 2, args.at(at + 1).len(), &limits);
-            apply(&mut set)?;
-            ctx.keys.put(key, Value::SortedSet(set));
-        }
+    let members = args.iter_from(at + 1).step_by(2);
+    let expected = if pass.is_measuring() { 0 } else { words / 2 };
+    let exists = sorted_set::update(&mut ctx.keys, ctx.room, key, members, expected, &mut apply)?;
+    if !exists && !xx {
+        pass.validated()?;
+        let mut set = SortedSet::sized(words / 2, args.at(at + 1).len(), &limits);
+        apply(&mut set)?;
+        ctx.keys.put(key, Value::SortedSet(set));
     }
     if added + updated > 0 {
         ctx.keys.modified(key, Class::SORTED_SET, if incr { "zincr" } else { "zadd" });
@@ -504,21 +488,7 @@ fn add(ctx: &mut Context, args: Args, mut options: AddOptions) -> Handled {
 
 fn zrem(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
-    let mut removed = 0;
-    let remove = |set: &mut SortedSet| args.iter_from(2).filter(|member| set.remove(member).is_some()).count();
-    match ctx.keys.sorted_set_mut(key)? {
-        Some(set) if set.has_parts() => change_members(
-            ctx,
-            key,
-            args.iter_from(2),
-            Edit::Remove(&mut |set| {
-                removed = remove(set);
-                Ok(removed > 0)
-            }),
-        )?,
-        Some(set) => removed = remove(set),
-        None => {}
-    }
+    let removed = sorted_set::remove(&mut ctx.keys, ctx.room, key, args.iter_from(2))?;
     note_removed(ctx, key, removed, "zrem");
     ctx.reply.count(removed);
     Ok(Outcome::Done)

@@ -23,12 +23,12 @@ mod tests;
 
 use super::{Context, DataHandler, Handled, Outcome, help, int};
 use crate::bytes::c_text;
+use crate::collections::stream::{self, Deletion, Lookup};
 use crate::commands::gather::list_arguments;
-use crate::keyspace::{Class, ValueRef};
+use crate::keyspace::Class;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::order::sort_by_key;
-use crate::structures::parts::{ForKey, Read};
-use crate::structures::stream::{Entry, Log, Stream, StreamId};
+use crate::structures::ForKey;
+use crate::structures::stream::{Entry, StreamId};
 use add::{xadd, xtrim};
 use claim::xnack;
 use groups::{
@@ -333,49 +333,6 @@ fn write_fields(reply: &mut Reply, entry: Entry) {
     }
 }
 
-/// Unfolds the parts of a stream that `in_way` names.
-#[inline(always)]
-fn unfold(ctx: &mut Context, key: &[u8], in_way: impl Fn(&Stream) -> Read<Option<usize>>) -> Result<(), Fault> {
-    super::parts::unfold(ctx, key, |value| if let ValueRef::Stream(stream) = value { in_way(stream) } else { Ok(None) })
-}
-
-/// The entries that a command may delete, each with whether it still exists. A part cannot tell that without a read.
-struct Deletable(Option<Vec<(StreamId, bool)>>);
-
-impl Deletable {
-    /// Finds those of `ids` that exist, if the stream has parts, and unfolds what is in the way of deleting them.
-    fn find(ctx: &mut Context, key: &[u8], ids: &[StreamId]) -> Result<Self, Fault> {
-        let is_certain = ctx.keys.trusts_ids();
-        let value = ctx.keys.may_have_parts().then(|| ctx.keys.held(key)).flatten();
-        let Some(ValueRef::Stream(Stream { log, .. })) = value.filter(|value| value.has_parts()) else {
-            return Ok(Deletable(None));
-        };
-        // In order, so that each leaf is read once.
-        let mut sorted = list_arguments(ids.iter().map(|&id| Ok((id, true))))?;
-        sort_by_key(&mut sorted, |&(id, _)| id);
-        sorted.dedup();
-        let mut result = Ok(());
-        sorted.retain(|&(id, _)| {
-            result.is_ok() && log.contains(id, is_certain).map_err(|error| result = Err(error)) == Ok(true)
-        });
-        result.for_key(key)?;
-        // Each becomes a tombstone, in a list that doubles.
-        ctx.room.reserve(crate::memory::Need::default().blocks(2 * size_of_val(&sorted[..]), 0))?;
-        let is_deleted = |id| sorted.binary_search(&(id, true)).is_ok();
-        unfold(ctx, key, |stream| Ok(stream.log.part_in_way_of_deletion(&is_deleted)))?;
-        Ok(Deletable(Some(sorted)))
-    }
-
-    /// Deletes an entry, and returns whether it existed.
-    fn delete(&mut self, log: &mut Log, id: StreamId) -> bool {
-        if let Some(entries) = &mut self.0 {
-            let Ok(at) = entries.binary_search(&(id, true)) else { return false };
-            entries[at].1 = false;
-        }
-        log.delete(id)
-    }
-}
-
 fn xlen(ctx: &mut Context, args: Args) -> Handled {
     let len = ctx.keys.read_stream(args.at(1))?.map_or(0, |stream| stream.log.len());
     ctx.reply.int(len as i64);
@@ -392,14 +349,13 @@ fn xdel(ctx: &mut Context, args: Args) -> Handled {
     let mut deleted = 0;
     if ctx.keys.stream_mut(key)?.is_some() {
         let mut ids = read_ids(args, 2)?;
-        let mut deletable = Deletable::find(ctx, key, &ids)?;
-        // A replay takes every ID in a part for an entry.
-        let is_resolved = ctx.keys.may_have_parts() && ctx.keys.records_effects();
+        let mut deletion = Deletion::prepare(&mut ctx.keys, ctx.room, key, &ids)?;
+        let is_resolved = Lookup::new(&ctx.keys).must_log_only_found();
         if is_resolved {
             references::reserve_effects(ctx, args, &ids, false)?;
         }
         let log = &mut ctx.keys.stream_mut(key)?.ok_or(Fault::NoSuchKey)?.log;
-        ids.retain(|&id| deletable.delete(log, id));
+        ids.retain(|&id| deletion.commit(log, id));
         deleted = ids.len() as u64;
         if is_resolved && ids.len() < args.len() - 2 {
             references::record_ids(ctx, &[b"XDEL", key], &ids);
@@ -433,8 +389,7 @@ fn xsetid(ctx: &mut Context, args: Args) -> Handled {
         }
     }
     let key = args.at(1);
-    unfold(ctx, key, |stream| Ok(stream.log.last_part()))?;
-    let log = &mut ctx.keys.stream_mut(key)?.ok_or(Fault::NoSuchKey)?.log;
+    let log = stream::open_end(&mut ctx.keys, key)?.ok_or(Fault::NoSuchKey)?;
     if id < log.max_deleted {
         return Err(Fault::Text("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"));
     }

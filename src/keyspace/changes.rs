@@ -105,7 +105,7 @@ pub struct Unfolded {
     pub db: usize,
     /// The key.
     pub key: Box<[u8]>,
-    /// See `commands::parts`.
+    /// See `collections::effect`.
     pub record: Vec<u8>,
 }
 

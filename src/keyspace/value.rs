@@ -242,4 +242,11 @@ impl ValueRef<'_> {
     pub(crate) fn is_large(self) -> bool {
         self.weight() > 64
     }
+
+    /// Whether its serialized form may be too long to allocate without a check.
+    pub(crate) fn may_serialize_long(self) -> bool {
+        matches!(self, ValueRef::Str(text) if text.len() > crate::memory::UNCHECKED)
+            || self.is_large()
+            || self.has_parts()
+    }
 }

@@ -31,6 +31,8 @@ pub mod set;
 pub mod sorted_set;
 pub mod stream;
 
+pub use parts::{ForKey, Read, StoredError};
+
 /// The thresholds at which a listpack is converted to a table, and the hash seed for that table.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {

@@ -1,23 +1,25 @@
 //! GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS commands. They share one implementation, and differ in the order
 //! of their arguments and in whether they store the result.
 
-mod parts;
+mod preselection;
 
 use super::{position, unit, write_distance, write_point};
 use crate::bytes::number::parse_f64;
+use crate::collections::Subset;
+use crate::collections::sorted_set::{SCORE_TEXT, need_to_store, record_stored};
 use crate::commands::gather::{Destination, Top, gather, reply_need};
-use crate::commands::sorted_sets::{SCORE_TEXT, need_to_store, record_stored};
 use crate::commands::{Context, Handled, Outcome, Size, int, int_in};
 use crate::keyspace::{Class, Value};
 use crate::memory::{missed, room_for};
 use crate::resp::{Args, Fault, Reply};
+use crate::structures::ForKey;
 use crate::structures::geohash::polygon::Polygon;
 use crate::structures::geohash::search::{Area, Shape};
 use crate::structures::geohash::{self, Cell, Point};
 use crate::structures::listpack::Item;
 use crate::structures::order::{sort_by, sort_part};
-use crate::structures::parts::ForKey;
 use crate::structures::sorted_set::{ScoreBound, SortedSet, Span};
+use preselection::Candidates;
 use std::cmp::Ordering;
 
 /// How a command specifies the center of the search.
@@ -388,11 +390,12 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
         Some(polygon) => polygon.distance_inside(point),
         None => area.as_ref()?.distance_inside(point),
     };
-    let mut copy = None;
-    if let Some(set) = set.filter(|set| set.has_parts()) {
-        copy = Some(parts::Source::new(set, form.source(args), &cells, distance_inside)?.copy_matches(&search)?);
-    }
-    let mut found = match copy.as_ref().or(set) {
+    let key = form.source(args);
+    let preselect = |set| {
+        Subset::of(set, key, |subset| Candidates::new(set, key, &cells, distance_inside)?.add_matches(&search, subset))
+    };
+    let subset = set.map(preselect).transpose()?;
+    let mut found = match &subset {
         Some(set) => search.find_matches(set, &cells, distance_inside, &need)?,
         None => Vec::new(),
     };
@@ -414,6 +417,7 @@ fn run(ctx: &mut Context, args: Args, form: Form) -> Handled {
         stored.insert(member.bytes(&mut [0; 20]), score, &limits);
     }
     drop(found);
+    drop(subset);
     let event = if form.storing == Storing::Always { "geosearchstore" } else { "georadiusstore" };
     store(ctx, destination, stored, event)
 }

@@ -1,16 +1,14 @@
 //! The commands that push, pop and move elements at the ends of lists, and their blocking variants.
 
-use super::{end, fill, removed, unfold, write_elements, written};
+use super::{end, written};
+use crate::collections::list::{self, Pop, PopMany, Put, Take, note_removed};
 use crate::commands::{Context, Handled, Options, Outcome, TimeoutReply, Wait, deadline, int_in};
 use crate::keyspace::Class;
 use crate::memory::Need;
-use crate::resp::{Args, Fault, Reply, bulk_size};
-use crate::structures::list::{End, List};
+use crate::resp::{Args, Fault, bulk_size};
+use crate::structures::list::End;
 
 const NOT_POSITIVE: Fault = Fault::Text("ERR value is out of range, must be positive");
-
-/// The most elements of a list. Only one in parts can get there.
-const MAX_LENGTH: u64 = i32::MAX as u64;
 
 fn push_event(end: End) -> &'static str {
     match end {
@@ -43,30 +41,16 @@ fn end_name(end: End) -> &'static [u8] {
 
 fn push(ctx: &mut Context, args: Args, end: End, only_existing: bool) -> Handled {
     let key = args.at(1);
-    let fill = fill(ctx);
     if ctx.pass.is_measuring() && (ctx.keys.list_mut(key)?.is_some() || !only_existing) {
         ctx.pass.validated()?;
     }
-    let list = match only_existing {
-        false => ctx.keys.list_or_new(key)?,
-        true => match ctx.keys.list_mut(key)? {
-            Some(list) => list,
-            None => {
-                ctx.reply.count(0);
-                return Ok(Outcome::Done);
-            }
-        },
-    };
     let elements = args.iter_from(2);
     let count = elements.len();
-    if list.has_parts() && list.len() as u64 + count as u64 > MAX_LENGTH {
-        return Err(Fault::Text("ERR the list would exceed 2147483647 elements"));
-    }
-    list.make_room(elements.clone().map(<[u8]>::len).sum(), count, fill);
-    for element in elements {
-        list.push(end, element, fill);
-    }
-    ctx.reply.count(list.len());
+    let Some(length) = list::push(&mut ctx.keys, key, end, elements, !only_existing)? else {
+        ctx.reply.count(0);
+        return Ok(Outcome::Done);
+    };
+    ctx.reply.count(length);
     ctx.keys.modified(key, Class::LIST, push_event(end));
     ctx.keys.dirty(count as u64 - 1);
     Ok(Outcome::Done)
@@ -88,82 +72,38 @@ pub(super) fn rpushx(ctx: &mut Context, args: Args) -> Handled {
     push(ctx, args, End::Back, true)
 }
 
-/// Unfolds the parts that are in the way of popping `count` elements.
-#[inline(always)]
-fn prepare_pop(ctx: &mut Context, key: &[u8], end: End, count: usize) -> Result<(), Fault> {
-    unfold(ctx, key, |list| {
-        let left = list.len().saturating_sub(count);
-        list.part_in_way_of_trim(if end == End::Front { list.len() - left..list.len() } else { 0..left })
-    })
-}
-
-/// Writes the element at an end of a list.
-#[inline(always)]
-fn write_end(reply: &mut Reply, key: &[u8], list: &List, end: End) -> Result<(), Fault> {
-    if list.has_parts() {
-        write_elements(reply, key, list, (if end == End::Front { 0 } else { list.len() - 1 }, end, 1))?;
-    } else {
-        reply.bulk(list.peek(end).expect("a list that is a value has elements").bytes(&mut [0; 20]));
-    }
-    reply.check()
-}
-
-/// Pops up to `count` elements from one end of a list into an array reply, and returns their number.
-fn pop_into(reply: &mut Reply, key: &[u8], list: &mut List, end: End, count: usize) -> Result<usize, Fault> {
-    let length = list.len();
-    let count = count.min(length);
-    let (first, index) = match end {
-        End::Front => (0, 0),
-        End::Back => (length - 1, length - count),
-    };
-    reply.array(count);
-    write_elements(reply, key, list, (first, end, count))?;
-    reply.check()?;
-    list.remove_range(index, count);
-    Ok(count)
-}
-
 fn pop(ctx: &mut Context, args: Args, end: End) -> Handled {
     if args.len() > 3 {
         return Err(Fault::Arity(ctx.name));
     }
     let key = args.at(1);
-    let count = match args.get(2) {
-        Some(count) => Some(usize::try_from(int_in(count, 0..=i64::MAX, NOT_POSITIVE)?).unwrap_or(usize::MAX)),
-        None => None,
+    if let Some(count) = args.get(2) {
+        let count = usize::try_from(int_in(count, 0..=i64::MAX, NOT_POSITIVE)?).unwrap_or(usize::MAX);
+        return pop_counted(ctx, key, end, count);
+    }
+    let Some(pop) = Pop::prepare(&mut ctx.keys, key, end)? else {
+        ctx.reply.null();
+        return Ok(Outcome::Done);
     };
-    prepare_pop(ctx, key, end, count.unwrap_or(1))?;
-    let fill = fill(ctx);
-    let mut left = false;
-    let popped = match (ctx.keys.list_mut(key)?, count) {
-        (None, None) => {
-            ctx.reply.null();
-            0
-        }
-        (None, Some(_)) => {
-            ctx.reply.null_array();
-            0
-        }
-        (Some(_), Some(0)) => {
-            ctx.reply.array(0);
-            0
-        }
-        (Some(list), Some(count)) => pop_into(&mut ctx.reply, key, list, end, count)?,
-        (Some(list), None) => {
-            write_end(&mut ctx.reply, key, list, end)?;
-            list.discard(end);
-            left = !list.is_empty();
-            if left {
-                list.shrink(fill);
-            }
-            1
-        }
-    };
-    if left {
-        // The list is not empty and has already been shrunk, so skip the lookups in `removed`.
+    pop.write(&mut ctx.reply)?;
+    let has_elements = pop.commit();
+    if has_elements {
         ctx.keys.modified(key, Class::LIST, pop_event(end));
-    } else if popped > 0 {
-        removed(ctx, key, pop_event(end), popped);
+    } else {
+        note_removed(&mut ctx.keys, key, pop_event(end), 1);
+    }
+    Ok(Outcome::Done)
+}
+
+fn pop_counted(ctx: &mut Context, key: &[u8], end: End, count: usize) -> Handled {
+    match PopMany::prepare(&mut ctx.keys, key, end, count)? {
+        None => ctx.reply.null_array(),
+        Some(_) if count == 0 => ctx.reply.array(0),
+        Some(pop) => {
+            pop.write(&mut ctx.reply)?;
+            let popped = pop.commit();
+            note_removed(&mut ctx.keys, key, pop_event(end), popped);
+        }
     }
     Ok(Outcome::Done)
 }
@@ -178,24 +118,15 @@ pub(super) fn rpop(ctx: &mut Context, args: Args) -> Handled {
 
 /// Moves one element. Returns false, without writing a reply, if the source is empty.
 fn move_one(ctx: &mut Context, source: &[u8], target: &[u8], from: End, to: End) -> Result<bool, Fault> {
-    // A replay needs the element too.
-    unfold(ctx, source, |list| list.part_at(if from == End::Front { 0 } else { list.len() - 1 }))?;
-    prepare_pop(ctx, source, from, 1)?;
-    let Some(length) = ctx.keys.list_mut(source)?.and_then(|list| list.peek(from)).map(|item| item.len()) else {
-        return Ok(false);
-    };
-    ctx.keys.list_mut(target)?;
+    let Some(take) = Take::prepare(&mut ctx.keys, source, from)? else { return Ok(false) };
+    let put = Put::prepare(&mut ctx.keys, target, to)?;
     // The element is copied out of one list and into the other.
-    ctx.reserve_with_reply(Need::default().piece(length).piece(length), bulk_size(length))?;
-    let fill = fill(ctx);
-    let popped = ctx.keys.list_mut(source)?.and_then(|list| list.pop(from));
-    let Some(element) = popped else { return Ok(false) };
-    let list = ctx.keys.list_or_new(target)?;
-    list.make_room(element.len(), 1, fill);
-    list.push(to, &element, fill);
+    ctx.reserve_with_reply(Need::default().piece(take.bytes).piece(take.bytes), bulk_size(take.bytes))?;
+    let element = take.commit(&mut ctx.keys);
+    put.commit(&mut ctx.keys, &element);
     ctx.reply.bulk(&element);
     written(ctx, target, push_event(to));
-    removed(ctx, source, pop_event(from), 1);
+    note_removed(&mut ctx.keys, source, pop_event(from), 1);
     Ok(true)
 }
 
@@ -242,13 +173,13 @@ fn multi_pop(args: Args, at: usize) -> Result<MultiPop, Fault> {
 /// Pops from the first non-empty list. Returns false, without writing a reply, if all are empty.
 fn pop_first(ctx: &mut Context, args: Args, pop: &MultiPop) -> Result<bool, Fault> {
     for key in pop.keys.clone().map(|at| args.at(at)) {
-        prepare_pop(ctx, key, pop.end, pop.count)?;
-        let Some(list) = ctx.keys.list_mut(key)? else { continue };
+        let Some(prepared) = PopMany::prepare(&mut ctx.keys, key, pop.end, pop.count)? else { continue };
         ctx.reply.array(2);
         ctx.reply.bulk(key);
-        let popped = pop_into(&mut ctx.reply, key, list, pop.end, pop.count)?;
+        prepared.write(&mut ctx.reply)?;
+        let popped = prepared.commit();
         ctx.keys.effect(&[pop_name(pop.end), key, popped.to_string().as_bytes()]);
-        removed(ctx, key, pop_event(pop.end), popped);
+        note_removed(&mut ctx.keys, key, pop_event(pop.end), popped);
         return Ok(true);
     }
     Ok(false)
@@ -280,14 +211,13 @@ fn blocking_pop(ctx: &mut Context, args: Args, end: End) -> Handled {
     let last = args.len() - 1;
     let deadline = deadline(args.at(last), ctx.keys.now())?;
     for key in (1..last).map(|at| args.at(at)) {
-        prepare_pop(ctx, key, end, 1)?;
-        let Some(list) = ctx.keys.list_mut(key)? else { continue };
+        let Some(pop) = Pop::prepare(&mut ctx.keys, key, end)? else { continue };
         ctx.reply.array(2);
         ctx.reply.bulk(key);
-        write_end(&mut ctx.reply, key, list, end)?;
-        list.discard(end);
+        pop.write(&mut ctx.reply)?;
+        pop.commit();
         ctx.keys.effect(&[pop_name(end), key]);
-        removed(ctx, key, pop_event(end), 1);
+        note_removed(&mut ctx.keys, key, pop_event(end), 1);
         return Ok(Outcome::Done);
     }
     wait(args, 1..last, deadline, TimeoutReply::NullArray)

@@ -1,12 +1,13 @@
 //! The commands that access lists by index or range, search them, and insert or remove elements in the middle.
 
-use super::{fill, index_in, positions, removed, span, unfold, write_elements, written};
+use super::{index_in, span, written};
+use crate::collections::list::{self, Insertion, note_removed, write_elements};
 use crate::commands::{Context, Handled, Options, Outcome, int, int_in};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
-use crate::structures::list::End;
+use crate::structures::ForKey;
+use crate::structures::list::{End, List};
 use crate::structures::listpack::{Item, Needle};
-use crate::structures::parts::ForKey;
 
 /// Parses an integer that can be negated. `i64::MIN` gets Redis' range error.
 fn negatable_int(text: &[u8]) -> Result<i64, Fault> {
@@ -38,25 +39,17 @@ pub(super) fn lindex(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn lset(ctx: &mut Context, args: Args) -> Handled {
     let (key, element) = (args.at(1), args.at(3));
-    let fill = fill(ctx);
     // redis-server truncates the index to 32 bits, so a replayed command must do the same.
     let is_repeated = ctx.keys.space().is_repeated();
-    let mut list = ctx.keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
-    let index = int(args.at(2))?;
-    let index = if is_repeated { index as i32 as i64 } else { index };
-    if ctx.pass.is_measuring() {
-        index_in(list, index).ok_or(Fault::IndexOutOfRange)?;
-        ctx.pass.validated()?;
-    }
-    if list.has_parts() {
-        unfold(ctx, key, |list| list.part_at(index_in(list, index)?))?;
-        list = ctx.keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
-    }
-    // Redis converts the encoding before it checks the index, which is visible in OBJECT ENCODING.
-    list.make_room(element.len(), 1, fill);
-    let index = index_in(list, index).ok_or(Fault::IndexOutOfRange)?;
-    list.set(index, element, fill);
-    list.shrink(fill);
+    list::set(&mut ctx.keys, key, element, |list| {
+        let index = int(args.at(2))?;
+        let index = index_in(list, if is_repeated { index as i32 as i64 } else { index });
+        if ctx.pass.is_measuring() {
+            index.ok_or(Fault::IndexOutOfRange)?;
+            ctx.pass.validated()?;
+        }
+        Ok(index)
+    })?;
     ctx.keys.modified(key, Class::LIST, "lset");
     ctx.reply.ok();
     Ok(Outcome::Done)
@@ -77,19 +70,11 @@ pub(super) fn lrange(ctx: &mut Context, args: Args) -> Handled {
 pub(super) fn ltrim(ctx: &mut Context, args: Args) -> Handled {
     let key = args.at(1);
     let (start, stop) = (int(args.at(2))?, int(args.at(3))?);
-    unfold(ctx, key, |list| {
-        let (index, count) = span(list.len(), start, stop);
-        list.part_in_way_of_trim(index..index + count)
-    })?;
-    if let Some(list) = ctx.keys.list_mut(key)? {
-        let before = list.len();
-        let (index, count) = span(before, start, stop);
-        list.trim(index, count);
-        match before - count {
-            // As in Redis, a trim that removes nothing still counts as a write for WATCH.
-            0 => written(ctx, key, "ltrim"),
-            trimmed => removed(ctx, key, "ltrim", trimmed),
-        }
+    match list::trim(&mut ctx.keys, key, |length| span(length, start, stop))? {
+        None => {}
+        // As in Redis, a trim that removes nothing still counts as a write for WATCH.
+        Some(0) => written(ctx, key, "ltrim"),
+        Some(trimmed) => note_removed(&mut ctx.keys, key, "ltrim", trimmed),
     }
     ctx.reply.ok();
     Ok(Outcome::Done)
@@ -100,21 +85,11 @@ pub(super) fn lrem(ctx: &mut Context, args: Args) -> Handled {
     let count = negatable_int(args.at(2))?;
     let from = if count < 0 { End::Back } else { End::Front };
     let limit = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
-    let removed_count = match ctx.keys.list_mut(key)? {
-        Some(list) if list.has_parts() => {
-            let record = positions::find(list, args.at(3), limit, from).for_key(key)?.ok_or(Fault::NO_MEMORY)?;
-            positions::remove_and_log(ctx, key, record)?
-        }
-        Some(list) => {
-            let count = list.remove(args.at(3), limit, from);
-            if count > 0 {
-                removed(ctx, key, "lrem", count);
-            }
-            count
-        }
-        None => 0,
-    };
-    ctx.reply.count(removed_count);
+    let removed = list::remove(&mut ctx.keys, ctx.room, key, args.at(3), limit, from)?;
+    if removed > 0 {
+        note_removed(&mut ctx.keys, key, "lrem", removed);
+    }
+    ctx.reply.count(removed);
     Ok(Outcome::Done)
 }
 
@@ -125,28 +100,19 @@ pub(super) fn linsert(ctx: &mut Context, args: Args) -> Handled {
         () if args.is(2, "before") => 0,
         () => return Err(Fault::Syntax),
     };
-    let fill = fill(ctx);
-    let Some(list) = ctx.keys.list_mut(key)? else {
-        ctx.reply.count(0);
-        return Ok(Outcome::Done);
+    let pass = ctx.pass;
+    let locate = |list: &List| {
+        let Some(pivot) = list.position(args.at(3)).for_key(key)? else { return Ok(None) };
+        pass.validated()?;
+        Ok(Some(pivot + offset))
     };
-    // Redis converts the encoding before it searches for the pivot, which is visible in OBJECT ENCODING.
-    if !ctx.pass.is_measuring() {
-        list.make_room(element.len(), 1, fill);
-    }
-    match list.position(args.at(3)).for_key(key)? {
-        Some(pivot) if list.has_parts() => {
-            ctx.pass.validated()?;
-            let length = positions::insert_and_log(ctx, key, pivot + offset, element)?;
+    match list::insert(&mut ctx.keys, ctx.room, key, element, pass.is_measuring(), locate)? {
+        Insertion::NoList => ctx.reply.count(0),
+        Insertion::NoIndex => ctx.reply.int(-1),
+        Insertion::Length(length) => {
             ctx.reply.count(length);
-        }
-        Some(pivot) => {
-            ctx.pass.validated()?;
-            list.insert(pivot + offset, element, fill);
-            ctx.reply.count(list.len());
             ctx.keys.modified(key, Class::LIST, "linsert");
         }
-        None => ctx.reply.int(-1),
     }
     Ok(Outcome::Done)
 }

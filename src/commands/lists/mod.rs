@@ -1,21 +1,17 @@
 //! List commands. This file declares them, [`ends`] implements pushes, pops and moves, and [`inside`] the rest.
-//! [`positions`] has the changes that the log records by position.
 
 mod ends;
 mod inside;
-mod positions;
 #[cfg(test)]
 mod tests;
 
 use super::estimate::packed_elements;
 use super::{Context, DataHandler};
-use crate::keyspace::{Class, ValueRef};
-use crate::resp::{Fault, Reply};
-use crate::structures::list::{End, Fill, List};
-use crate::structures::parts::{ForKey, Read};
+use crate::keyspace::Class;
+use crate::resp::Fault;
+use crate::structures::list::{End, List};
 use ends::*;
 use inside::*;
-pub(super) use positions::{remove_at, replay_insert};
 
 crate::commands! {
     /// The list commands.
@@ -187,45 +183,6 @@ crate::commands! {
     }
 }
 
-fn fill(ctx: &mut Context) -> Fill {
-    Fill::from_config(ctx.keys.space().limits.list)
-}
-
-/// Unfolds the parts of a list that `in_way` names.
-#[inline(always)]
-fn unfold(ctx: &mut Context, key: &[u8], in_way: impl Fn(&List) -> Option<usize>) -> Result<(), Fault> {
-    super::parts::unfold(ctx, key, |value| Ok(if let ValueRef::List(list) = value { in_way(list) } else { None }))
-}
-
-/// Writes elements from `index` on, in the direction away from an end. Parts are not read for a reply that is of no use.
-#[inline(always)]
-fn write_elements(
-    reply: &mut Reply,
-    key: &[u8],
-    list: &List,
-    (index, from, count): (usize, End, usize),
-) -> Result<(), Fault> {
-    if list.has_parts() {
-        return write_from_parts(reply, list, (index, from, count)).for_key(key);
-    }
-    for item in list.iter_from(index, from).take(count) {
-        reply.bulk(item.bytes(&mut [0; 20]));
-    }
-    Ok(())
-}
-
-#[inline(never)]
-fn write_from_parts(reply: &mut Reply, list: &List, (index, from, mut count): (usize, End, usize)) -> Read<()> {
-    if count == 0 || reply.is_unread() {
-        return Ok(());
-    }
-    list.visit(index, from, |item| {
-        reply.bulk(item.bytes(&mut [0; 20]));
-        count -= 1;
-        count > 0 && !reply.is_hopeless()
-    })
-}
-
 /// Parses LEFT or RIGHT.
 fn end(word: &[u8]) -> Result<End, Fault> {
     if word.eq_ignore_ascii_case(b"left") {
@@ -234,19 +191,6 @@ fn end(word: &[u8]) -> Result<End, Fault> {
         Ok(End::Back)
     } else {
         Err(Fault::Syntax)
-    }
-}
-
-/// Records the removal of `count` elements from a list. Deletes the key if the list is empty, and otherwise converts
-/// the list back to a listpack if it is small enough.
-fn removed(ctx: &mut Context, key: &[u8], event: &'static str, count: usize) {
-    ctx.keys.modified(key, Class::LIST, event);
-    ctx.keys.dirty(count as u64 - 1);
-    if !ctx.keys.remove_if_empty(key) {
-        let fill = fill(ctx);
-        if let Ok(Some(list)) = ctx.keys.list_mut(key) {
-            list.shrink(fill);
-        }
     }
 }
 

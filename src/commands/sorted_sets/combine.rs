@@ -4,30 +4,21 @@
 //! The result borrows its members from the inputs until it is written to the reply or stored. As in Redis, scores are
 //! aggregated from the smallest input to the largest, because floating point sums depend on the order.
 
-use super::{estimate, open_entries, store, write_entry};
+use super::{open_entries, store, write_entry};
 use crate::bytes::hash_bytes;
-use crate::bytes::number::push_f64;
+use crate::collections::sorted_set::{SCORE_TEXT, Storing, need_to_store};
+use crate::collections::{Input, Needed};
 use crate::commands::gather::{
     Destination, Distinct, argument_list, gather, gather_distinct, list_arguments, reply_need,
 };
-use crate::commands::parts::{MAX_LOGGED, reserve_for_reads, whole_copy};
-use crate::commands::{Context, Handled, Options, Outcome, Room, Size, double, int, int_in};
-use crate::keyspace::{Keys, Value, ValueRef};
-use crate::memory::Need;
+use crate::commands::{Context, Handled, Options, Outcome, Size, double, int, int_in};
+use crate::keyspace::{Keys, ValueRef};
 use crate::resp::{Args, Fault};
 use crate::structures::listpack::Item;
 use crate::structures::order::{sort_by, sort_by_key};
-use crate::structures::parts::{ForKey, IS_BUILT};
 use crate::structures::set::Set;
 use crate::structures::sorted_set::SortedSet;
 use std::cmp::Ordering;
-use std::rc::Rc;
-
-/// Members in each ZADD that replicates a stored result.
-const EFFECT_MEMBERS: usize = 512;
-
-/// The maximum length of a formatted score.
-pub(in crate::commands) const SCORE_TEXT: usize = 24;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Operation {
@@ -113,15 +104,6 @@ impl<'k> Source<'k> {
     }
 }
 
-/// One input.
-struct Input<'a> {
-    key: &'a [u8],
-    weight: f64,
-    len: usize,
-    /// For a set in parts: a copy of the members that the command needs. A build without parts has no room for it.
-    copy: [Option<Rc<Value>>; IS_BUILT as usize],
-}
-
 /// Members borrowed from the inputs, each with its score so far.
 type Entries<'k> = Vec<(Item<'k>, f64)>;
 
@@ -164,7 +146,7 @@ fn read<'a>(
     let count = count as usize;
     let mut inputs = argument_list(count)?;
     for key in args.iter_from(at + 1).take(count) {
-        inputs.push(Input { key, weight: 1.0, len: Source::of(ctx.keys.read(key))?.len(), copy: Default::default() });
+        inputs.push(Input::new(key, Source::of(ctx.keys.read(key))?.len()));
     }
     let seed = ctx.keys.space().limits.sorted_set.seed;
     let mut parsed =
@@ -200,54 +182,17 @@ fn read<'a>(
         }
     }
     if operation != Operation::Diff {
-        sort_by_key(&mut parsed.inputs, |input| input.len);
+        sort_by_key(&mut parsed.inputs, |input| input.count);
     }
-    if ctx.keys.may_have_parts() {
-        copy_inputs(ctx, &mut parsed.inputs, operation)?;
-    }
+    let needed = if operation == Operation::Union { Needed::All } else { Needed::InFirst };
+    Input::read_all(&ctx.keys, ctx.room, &mut parsed.inputs, needed)?;
     Ok(parsed)
-}
-
-/// Copies from the inputs that are in parts. An intersection or a difference needs only the members of its first input.
-fn copy_inputs(ctx: &mut Context, inputs: &mut [Input], operation: Operation) -> Result<(), Fault> {
-    for index in 0..inputs.len() {
-        let key = inputs[index].key;
-        let Some(ValueRef::SortedSet(set)) = ctx.keys.held(key).filter(|value| value.has_parts()) else { continue };
-        if let Some(earlier) = inputs[..index].iter().find(|input| input.key == key) {
-            inputs[index].copy = earlier.copy.clone();
-            continue;
-        }
-        if index == 0 || operation == Operation::Union {
-            inputs[index].copy.fill(whole_copy(ctx, key)?.map(Rc::new));
-            continue;
-        }
-        reserve_for_reads(ctx.room, &estimate(set, inputs[0].len.min(set.len())).as_sorted_copy())?;
-        let copy = match inputs[0].source(&ctx.keys)? {
-            Source::Missing => Ok(SortedSet::new()),
-            Source::Set(first) => set.copy_members(&mut first.iter()),
-            Source::SortedSet(first) => set.copy_members(&mut first.iter().map(|(member, _)| member)),
-        };
-        inputs[index].copy.fill(Some(Rc::new(Value::SortedSet(copy.for_key(key)?))));
-    }
-    Ok(())
-}
-
-impl Input<'_> {
-    #[inline(always)]
-    fn copy(&self) -> Option<&Value> {
-        self.copy.first()?.as_deref()
-    }
-
-    fn source<'k>(&'k self, keys: &'k Keys) -> Result<Source<'k>, Fault> {
-        // The earlier lookup removed expired keys. A key that has been removed since then counts as empty.
-        Source::of(self.copy().map(Value::view).or_else(|| keys.held(self.key)))
-    }
 }
 
 impl Combination<'_> {
     /// The inputs' values with their weights.
     fn sources<'k>(&'k self, keys: &'k Keys) -> Result<Vec<(Source<'k>, f64)>, Fault> {
-        list_arguments(self.inputs.iter().map(|input| Ok((input.source(keys)?, input.weight))))
+        list_arguments(self.inputs.iter().map(|input| Ok((Source::of(input.value(keys))?, input.weight))))
     }
 
     /// A bound on the length of a score as text. AGGREGATE COUNT adds the weights, which are usually small integers.
@@ -358,61 +303,18 @@ fn reply_result(ctx: &mut Context, args: Args, operation: Operation) -> Handled 
 fn store_result(ctx: &mut Context, args: Args, operation: Operation, event: &'static str) -> Handled {
     let parsed = read(ctx, args, 2, operation, Purpose::Store)?;
     let limits = ctx.keys.space().limits.sorted_set;
+    // Redis 7.4 cannot replay AGGREGATE COUNT.
     let recorded_score = parsed.has_count.then(|| parsed.score_length());
     let destination = |size| need_to_store(&*ctx.room, args.at(1), size, recorded_score);
     let (entries, size) = parsed.perform(&ctx.keys, operation, &destination)?;
-    // A replay of the command would read the parts again.
-    let has_parts = IS_BUILT && parsed.inputs.iter().any(|input| input.copy().is_some());
-    let spares_reads = has_parts && size.with(SCORE_TEXT) <= MAX_LOGGED;
-    let need =
-        if spares_reads { need_to_store(&*ctx.room, args.at(1), size, Some(SCORE_TEXT)) } else { destination(size) };
-    ctx.room.reserve(&need)?;
+    let storing = Storing::prepare(ctx.room, args.at(1), size, Input::origin_of(&parsed.inputs), recorded_score)?;
     // Choose the final encoding from the start, because an intermediate listpack would turn -0 into 0.
     let mut set = SortedSet::sized(size.count, size.longest, &limits);
     for (member, score) in entries {
         set.insert(member.bytes(&mut [0; 20]), score, &limits);
     }
-    // Redis 7.4 cannot replay AGGREGATE COUNT.
-    if parsed.has_count || spares_reads {
-        record_stored(&mut ctx.keys, args.at(1), &set);
-    } else if has_parts {
-        ctx.keys.space().count_replay_reads(set.heap_bytes() as u64);
-    }
+    storing.commit(&mut ctx.keys, args.at(1), &set);
     store(ctx, args.at(1), set, event)
-}
-
-/// The memory for storing a sorted set with members of `size` at `key`. With `recorded_score`, which bounds the length
-/// of a score as text, it includes the memory for [`record_stored`].
-pub(in crate::commands) fn need_to_store(
-    room: &dyn Room,
-    key: &[u8],
-    size: Size,
-    recorded_score: Option<usize>,
-) -> Need {
-    let (mut need, mut effects) = (size.as_sorted_result(), size);
-    if let Some(length) = recorded_score {
-        effects.add_many(size.count, length);
-        effects.add_many(2 * (size.count / EFFECT_MEMBERS + 2), key.len().max(4));
-        room.add_effects(&mut need, effects);
-    }
-    need
-}
-
-/// Replicates the running command, which is about to store `set` at `key`, as DEL and ZADD.
-pub(in crate::commands) fn record_stored(keys: &mut Keys, key: &[u8], set: &SortedSet) {
-    if !keys.space().changes.record_effects || set.is_empty() && !keys.exists(key) {
-        return;
-    }
-    keys.effect(&[b"DEL", key]);
-    for at in (0..set.len()).step_by(EFFECT_MEMBERS) {
-        let mut words: Vec<Box<[u8]>> = vec![b"ZADD"[..].into(), key.into()];
-        for (member, score) in set.range(at, EFFECT_MEMBERS, false) {
-            let mut text = Vec::new();
-            push_f64(&mut text, score);
-            words.extend([text[..].into(), member.to_vec().into()]);
-        }
-        keys.owned_effect(words);
-    }
 }
 
 pub(super) fn zunion(ctx: &mut Context, args: Args) -> Handled {

@@ -1,18 +1,15 @@
 //! The commands that pop from sorted sets, including the blocking ones. Also ZRANDMEMBER and ZSCAN.
 
-use super::{edits, note_removed, open_entries, write_entry, write_member};
+use super::{note_removed, open_entries, write_entry, write_member};
 use crate::bytes::decimal::Decimal;
 use crate::bytes::number::push_f64;
+use crate::collections::sorted_set;
 use crate::commands::scan::{ScanOptions, Scanned, cursor, finish_reply};
 use crate::commands::{Context, Handled, Options, Outcome, TimeoutReply, Wait, deadline, int, int_in};
 use crate::resp::{Args, Fault, Reply};
+use crate::structures::ForKey;
 use crate::structures::listpack::Item;
-use crate::structures::parts::ForKey;
-use crate::structures::sample::distinct_below;
 use crate::structures::sorted_set::{SortedSet, Span};
-
-/// Reading one member of a set in parts takes about as long as walking over this many.
-const MEMBERS_PER_DRAW: usize = 128;
 
 /// Which end entries are taken from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,42 +40,43 @@ enum Shape {
     KeyPairs,
 }
 
-/// Pops up to `count` entries. Returns false, without writing a reply, if the key is missing.
-fn pop(ctx: &mut Context, key: &[u8], end: End, count: usize, shape: Shape) -> Result<bool, Fault> {
-    let Some(set) = ctx.keys.sorted_set_mut(key)? else { return Ok(false) };
-    let count = count.min(set.len());
-    let reply = &mut ctx.reply;
-    match shape {
-        Shape::Flat => reply.array(count * 2),
-        Shape::Pairs => reply.array(count),
-        Shape::KeyFlat => {
-            reply.array(count * 2 + 1);
-            reply.bulk(key);
-        }
-        Shape::KeyPairs => {
-            reply.array(2);
-            reply.bulk(key);
-            reply.array(count);
+impl Shape {
+    /// Starts the reply for `count` entries.
+    fn open(self, reply: &mut Reply, key: &[u8], count: usize) {
+        match self {
+            Shape::Flat => reply.array(count * 2),
+            Shape::Pairs => reply.array(count),
+            Shape::KeyFlat => {
+                reply.array(count * 2 + 1);
+                reply.bulk(key);
+            }
+            Shape::KeyPairs => {
+                reply.array(2);
+                reply.bulk(key);
+                reply.array(count);
+            }
         }
     }
-    let has_parts = set.has_parts();
-    let write = |member: Item, score| {
+}
+
+/// Pops up to `count` entries. Returns false, without writing a reply, if the key is missing.
+fn pop(ctx: &mut Context, key: &[u8], end: End, count: usize, shape: Shape) -> Result<bool, Fault> {
+    let reverse = end == End::Max;
+    let reply = &mut ctx.reply;
+    let write_entry = |reply: &mut Reply, member: Item, score| {
         if matches!(shape, Shape::Pairs | Shape::KeyPairs) {
             reply.array(2);
         }
         write_member(reply, member);
         reply.double(score);
-        !(has_parts && reply.is_hopeless())
     };
-    set.visit(Span { start: 0, count }, end == End::Max, write).for_key(key)?;
-    reply.check()?;
-    if has_parts {
-        let start = if end == End::Max { set.len() - count } else { 0 };
-        edits::remove_span(ctx, key, Span { start, count })?;
-    } else {
-        (0..count).for_each(|_| _ = set.take(0, end == End::Max, |_, _| {}));
-    }
-    note_removed(ctx, key, count, end.command());
+    let write = |set: &SortedSet, count| {
+        shape.open(reply, key, count);
+        sorted_set::write_span(reply, set, Span { start: 0, count }, reverse, write_entry).for_key(key)?;
+        reply.check()
+    };
+    let Some(popped) = sorted_set::pop(&mut ctx.keys, ctx.room, key, count, reverse, write)? else { return Ok(false) };
+    note_removed(ctx, key, popped, end.command());
     Ok(true)
 }
 
@@ -194,19 +192,18 @@ pub(super) fn bzmpop(ctx: &mut Context, args: Args) -> Handled {
     Ok(wait(keys, deadline))
 }
 
-fn write_rank(reply: &mut Reply, key: &[u8], set: &SortedSet, start: usize, scores: bool) -> Result<(), Fault> {
-    let write = |member: Item, score| {
-        write_entry(reply, member, score, scores);
-        false
-    };
-    set.visit(Span { start, count: 1 }, false, write).for_key(key)
+/// Formats an entry of ZRANDMEMBER.
+fn entry_writer(scores: bool) -> impl Fn(&mut Reply, Item, f64) {
+    move |reply, member, score| write_entry(reply, member, score, scores)
 }
 
 pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
     if args.len() == 2 {
         let mut rng = ctx.keys.space().rng.clone();
         match ctx.keys.read_sorted_set(args.at(1))? {
-            Some(set) => write_rank(&mut ctx.reply, args.at(1), set, rng.below(set.len()), false)?,
+            Some(set) => {
+                sorted_set::write_random(&mut ctx.reply, set, &mut rng, &entry_writer(false)).for_key(args.at(1))?
+            }
             None => ctx.reply.null(),
         }
         ctx.keys.space().rng = rng;
@@ -231,48 +228,20 @@ pub(super) fn zrandmember(ctx: &mut Context, args: Args) -> Handled {
         reply.array(0);
         return Ok(Outcome::Done);
     };
-    // Each draw from parts reads a leaf, so many are drawn from a copy if that fits, or in one walk.
-    let is_dense = set.has_parts() && wanted.unsigned_abs() > (set.len() / MEMBERS_PER_DRAW) as u64;
-    let is_copied = is_dense && wanted < 0 && edits::estimate(set, set.len()).as_sorted_copy_at_most().fits();
-    let copy = is_copied.then(|| set.copy_spans(&[set.all()])).transpose().for_key(args.at(1))?;
-    let set = copy.as_ref().unwrap_or(set);
+    let write = &entry_writer(scores);
     if wanted < 0 {
         // Redis would grow the reply until it runs out of memory. Here it is limited to `proto-max-bulk-len`.
-        let (count, start) = (wanted.unsigned_abs(), reply.written());
+        let count = wanted.unsigned_abs();
         if count.saturating_mul(7) > bulk as u64 {
             return Err(Fault::OutOfRange);
         }
+        let max_written = reply.written().saturating_add(bulk);
         open_entries(reply, count as usize, scores);
-        for _ in 0..count {
-            write_rank(reply, args.at(1), set, rng.below(set.len()), scores)?;
-            if set.has_parts() && reply.is_hopeless() {
-                break;
-            }
-            if reply.written() - start > bulk {
-                return Err(Fault::OutOfRange);
-            }
-        }
+        sorted_set::write_repeating(reply, args.at(1), set, count as usize, max_written, &mut rng, write)?;
     } else {
-        let len = set.len();
-        let count = usize::try_from(wanted).unwrap_or(usize::MAX).min(len);
+        let count = usize::try_from(wanted).unwrap_or(usize::MAX).min(set.len());
         open_entries(reply, count, scores);
-        let drawn = if count < len / 8 && !is_dense { distinct_below(len, count, &mut rng) } else { None };
-        if let Some(ranks) = drawn {
-            ranks.into_iter().try_for_each(|rank| write_rank(reply, args.at(1), set, rank, scores))?;
-        } else {
-            // Selection sampling: take each entry with probability (entries still wanted) / (entries remaining).
-            let mut left = count;
-            let mut unseen = len;
-            let sample = |member: Item, score| {
-                if rng.below(unseen) < left {
-                    left -= 1;
-                    write_entry(reply, member, score, scores);
-                }
-                unseen -= 1;
-                left > 0 && !(set.has_parts() && reply.is_hopeless())
-            };
-            set.visit(set.all(), false, sample).for_key(args.at(1))?;
-        }
+        sorted_set::write_distinct(reply, set, count, &mut rng, write).for_key(args.at(1))?;
     }
     ctx.keys.space().rng = rng;
     Ok(Outcome::Done)

@@ -1,13 +1,14 @@
 //! The commands that return, count, store or remove a range of a sorted set, by rank, by score or lexicographically.
 
-use super::{SCORE_TEXT, edits, need_to_store, note_removed, record_stored, store, write_range};
+use super::{note_removed, store, write_range};
 use crate::bytes::decimal::parse_decimal;
 use crate::bytes::number::parse_f64;
-use crate::commands::parts::{MAX_LOGGED, copy_spans};
+use crate::collections::Selection;
+use crate::collections::sorted_set::{self, Storing};
 use crate::commands::{Context, Handled, Options, Outcome, Size, int};
 use crate::resp::{Args, Fault};
-use crate::structures::parts::{ForKey, Read};
 use crate::structures::sorted_set::{LexBound, ScoreBound, SortedSet, Span};
+use crate::structures::{ForKey, Read};
 
 /// The kind of a range.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -128,7 +129,7 @@ fn range(ctx: &mut Context, args: Args, form: Form) -> Handled {
     let bounds = Bounds::read(by, min, max)?;
     let limits = ctx.keys.space().limits.sorted_set;
     let key = args.at(source);
-    let Some(mut set) = ctx.keys.read_sorted_set(key)? else {
+    let Some(set) = ctx.keys.read_sorted_set(key)? else {
         if storing {
             return store(ctx, args.at(1), SortedSet::new(), "zrangestore");
         }
@@ -146,28 +147,15 @@ fn range(ctx: &mut Context, args: Args, form: Form) -> Handled {
         write_range(&mut ctx.reply, set, span, reverse, scores).for_key(key)?;
         return Ok(Outcome::Done);
     }
-    let ascending = if reverse { span.mirrored(set.len()) } else { span };
-    let mut copy = None;
-    if set.has_parts() {
-        copy = Some(copy_spans(ctx.room, key, set, &[ascending])?);
-    }
-    if let Some(copy) = &copy {
-        (set, span) = (copy, copy.all());
-    }
-    let range = set.range(span.start, span.count, reverse);
-    let size: Size = range.clone().map(|(member, _)| member.len()).collect();
-    // A replay of the command would read the parts again.
-    let is_recorded = copy.is_some() && size.with(SCORE_TEXT) <= MAX_LOGGED;
-    ctx.room.reserve(&need_to_store(&*ctx.room, args.at(1), size, is_recorded.then_some(SCORE_TEXT)))?;
+    let selection = Selection::read(ctx.room, key, set, span, reverse)?;
+    let size: Size = selection.entries().map(|(member, _)| member.len()).collect();
+    let storing = Storing::prepare(ctx.room, args.at(1), size, selection.origin(), None)?;
     let mut stored = SortedSet::sized(size.count, 0, &limits);
-    for (member, score) in range {
+    for (member, score) in selection.entries() {
         stored.insert(member.bytes(&mut [0; 20]), score, &limits);
     }
-    if is_recorded {
-        record_stored(&mut ctx.keys, args.at(1), &stored);
-    } else if copy.is_some() {
-        ctx.keys.space().count_replay_reads(stored.heap_bytes() as u64);
-    }
+    drop(selection);
+    storing.commit(&mut ctx.keys, args.at(1), &stored);
     store(ctx, args.at(1), stored, "zrangestore")
 }
 
@@ -218,19 +206,7 @@ pub(super) fn zlexcount(ctx: &mut Context, args: Args) -> Handled {
 fn remove(ctx: &mut Context, args: Args, by: By, event: &'static str) -> Handled {
     let key = args.at(1);
     let bounds = Bounds::read(by, args.at(2), args.at(3))?;
-    let mut removed = 0;
-    if let Some(set) = ctx.keys.sorted_set_mut(key)? {
-        let span = bounds.span(set, false).for_key(key)?;
-        removed = span.count;
-        if set.has_parts() {
-            edits::remove_span(ctx, key, span)?;
-        } else {
-            set.remove_span(span);
-            if set.has_dead() {
-                ctx.keys.purge_later(key);
-            }
-        }
-    }
+    let removed = sorted_set::remove_span(&mut ctx.keys, ctx.room, key, |set| bounds.span(set, false).for_key(key))?;
     note_removed(ctx, key, removed, event);
     ctx.reply.count(removed);
     Ok(Outcome::Done)

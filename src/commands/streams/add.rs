@@ -1,100 +1,15 @@
 //! XADD and XTRIM.
 
 use super::idempotency::{Producing, content_id, record, reply_if_duplicate};
-use super::references::Policy;
-use super::{BAD_ID, strict_id, unfold, write_id};
+use super::references::policy_at;
+use super::{BAD_ID, strict_id, write_id};
 use crate::bytes::c_text;
+use crate::collections::stream::{self, Trimming};
 use crate::commands::estimate::{LARGE, add_elements};
 use crate::commands::{Context, Handled, Outcome, Size, int};
 use crate::keyspace::Class;
 use crate::resp::{Args, Fault};
-use crate::structures::parts::Read;
-use crate::structures::stream::{Groups, References, Seq, Stream, StreamId, Trim};
-use std::cell::RefCell;
-
-/// The trimming options of XADD and XTRIM.
-#[derive(Default)]
-struct Trimming {
-    strategy: Option<Trim>,
-    /// The `~` option: remove only whole nodes.
-    is_approximate: bool,
-    limit: u64,
-    policy: Option<Policy>,
-}
-
-/// The result of trimming.
-struct Trimmed {
-    count: u64,
-    /// The length afterwards.
-    len: u64,
-    /// Whether pending entries were dropped.
-    has_dropped: bool,
-    /// The last removed entry, if trimming skipped earlier entries that a group still needs.
-    gaps_until: Option<StreamId>,
-}
-
-impl Trimming {
-    /// Runs `work` with the entries that the groups keep from this trim, if it must look at them.
-    fn with_references<T>(&self, groups: &Groups, work: impl FnOnce(Option<&References>) -> T) -> T {
-        let keeps_pending = match self.policy {
-            None | Some(Policy::KeepRef) => return work(None),
-            Some(policy) => policy == Policy::Acked,
-        };
-        let delivered = groups.iter().filter(|_| keeps_pending).map(|group| group.last).min();
-        let has_pending = &|range| groups.have_pending(range);
-        work(Some(&References { end: delivered.unwrap_or(StreamId::MAX), has_pending, keeps_pending }))
-    }
-
-    /// The part that must be unfolded before the trim, which follows the append of `added` entries.
-    fn part_in_way(&self, Stream { log, groups, .. }: &Stream, added: u64) -> Read<Option<usize>> {
-        let Some(strategy) = self.strategy else { return Ok(None) };
-        self.with_references(groups, |references| log.part_in_way_of_trim((strategy, self.limit), added, references))
-    }
-
-    fn apply(&self, Stream { log, groups, .. }: &mut Stream) -> Trimmed {
-        let (mut has_dropped, mut last) = (false, None);
-        let count = match (self.strategy, self.policy) {
-            (None, _) => 0,
-            (Some(strategy), None | Some(Policy::KeepRef)) => log.trim(strategy, self.is_approximate, self.limit),
-            (Some(strategy), Some(Policy::DelRef)) => {
-                let groups = RefCell::new(groups);
-                let has_pending = &|range| groups.borrow().have_pending(range);
-                let references = References { end: StreamId::MAX, has_pending, keeps_pending: false };
-                log.trim_some(strategy, self.limit, &references, &mut |id| {
-                    has_dropped |= groups.borrow_mut().forget(id)
-                })
-            }
-            (Some(strategy), Some(Policy::Acked)) => self.with_references(groups, |references| {
-                references.map_or(0, |all| log.trim_some(strategy, self.limit, all, &mut |id| last = Some(id)))
-            }),
-        };
-        let gaps_until = last.filter(|&last| !log.is_empty() && last > log.first());
-        Trimmed { count, len: log.len(), has_dropped, gaps_until }
-    }
-
-    /// Whether the effect needs other options, because a replay could trim differently or older servers would reject
-    /// them.
-    fn is_rewritten(&self) -> bool {
-        self.is_approximate || self.policy.is_some()
-    }
-}
-
-impl Trimmed {
-    /// Options that replay this trim exactly, whatever the node size. They include a policy only if it affected the
-    /// result.
-    fn words(&self) -> Vec<Vec<u8>> {
-        let len = self.len.to_string();
-        let until = self.gaps_until.map(|last| last.next().map(StreamId::text));
-        let words: &[&[u8]] = match &until {
-            _ if self.count == 0 => &[],
-            Some(Some(id)) => &[b"ACKED", b"MINID", b"=", id],
-            Some(None) => &[b"ACKED", b"MAXLEN", b"=", b"0"],
-            None if self.has_dropped => &[b"DELREF", b"MAXLEN", b"=", len.as_bytes()],
-            None => &[b"MAXLEN", b"=", len.as_bytes()],
-        };
-        words.iter().map(|word| word.to_vec()).collect()
-    }
-}
+use crate::structures::stream::{Seq, StreamId, Trim};
 
 /// The ID argument of XADD.
 enum NewId {
@@ -148,7 +63,7 @@ fn parse_options(args: Args, adding: bool, is_repeated: bool, node_entries: usiz
             at += 1;
             let number = int(args.at(at))?;
             limit = Some(u64::try_from(number).map_err(|_| Fault::Text("ERR The LIMIT argument must be >= 0."))?);
-        } else if let Some(policy) = Policy::named(args, at).filter(|_| trimming.policy.is_none()) {
+        } else if let Some(policy) = policy_at(args, at).filter(|_| trimming.policy.is_none()) {
             trimming.policy = Some(policy);
         } else if !adding {
             return Err(Fault::Syntax);
@@ -212,7 +127,7 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
     if matches!(options.id, Some(NewId::Given(0, Seq::Given(0) | Seq::Missing))) {
         return Err(Fault::Text("ERR The ID specified in XADD must be greater than 0-0"));
     }
-    let (key, now, limits) = (args.at(1), ctx.keys.now(), ctx.keys.space().limits.stream);
+    let (key, now) = (args.at(1), ctx.keys.now());
     let (last, is_new) = match ctx.keys.stream_mut(key)? {
         Some(stream) => (stream.log.last, false),
         None if options.no_create => {
@@ -249,19 +164,12 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
         .filter(|id| *id > last)
         .ok_or(Fault::Text("ERR The ID specified in XADD is equal or smaller than the target stream top item"))?;
     ctx.pass.validated()?;
-    unfold(ctx, key, |stream| match stream.log.part_in_way_of_append(limits) {
-        None => options.trimming.part_in_way(stream, 1),
-        last => Ok(last),
-    })?;
-    let stream = ctx.keys.stream_or_new(key)?;
-    let log = &mut stream.log;
-    if !log.append(limits, id, pairs.clone()) {
+    let Some(trimmed) = stream::append(&mut ctx.keys, key, id, pairs.clone(), &options.trimming)? else {
         if is_new {
             ctx.keys.take(key);
         }
         return Err(Fault::Text("ERR Elements are too large to be stored"));
-    }
-    let trimmed = options.trimming.apply(stream);
+    };
     write_id(&mut ctx.reply, id);
     ctx.keys.modified(key, Class::STREAM, "xadd");
     if trimmed.count > 0 {
@@ -288,8 +196,7 @@ pub(super) fn xadd(ctx: &mut Context, args: Args) -> Handled {
 
 pub(super) fn xtrim(ctx: &mut Context, args: Args) -> Handled {
     let (trimming, key) = (read_options(ctx, args, false)?.trimming, args.at(1));
-    unfold(ctx, key, |stream| trimming.part_in_way(stream, 0))?;
-    let trimmed = ctx.keys.stream_mut(key)?.map(|stream| trimming.apply(stream));
+    let trimmed = stream::trim(&mut ctx.keys, key, &trimming)?;
     ctx.reply.int(trimmed.as_ref().map_or(0, |trimmed| trimmed.count as i64));
     if let Some(trimmed) = trimmed.filter(|trimmed| trimmed.count > 0) {
         ctx.keys.modified(key, Class::STREAM, "xtrim");

@@ -3,12 +3,13 @@
 use super::groups::GroupEffects;
 use super::plan::{Change, Plan};
 use super::{no_group, quoting_error, strict_id, write_fields};
+use crate::collections::stream::Lookup;
 use crate::commands::gather::list_arguments;
 use crate::commands::{Context, Handled, Options, Outcome, Size, int, int_in};
 use crate::memory::Need;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::parts::{ForKey, Read};
 use crate::structures::stream::{ConsumerId, Delivery, Entry, Group, Log, Stream, StreamId};
+use crate::structures::{ForKey, Read};
 
 /// The most bytes that a pending entry takes in its group's queue, whose chunks may be half empty.
 const QUEUED_BYTES: usize = 4 * size_of::<StreamId>();
@@ -160,21 +161,18 @@ impl Release {
 
 pub(super) fn xnack(ctx: &mut Context, args: Args) -> Handled {
     let (key, name) = (args.at(1), args.at(2));
-    let is_certain = ctx.keys.trusts_ids();
-    let is_resolved = ctx.keys.may_have_parts() && ctx.keys.records_effects();
+    let lookup = Lookup::new(&ctx.keys);
     let Some(Stream { log, groups, .. }) = ctx.keys.stream_mut(key)? else { return Err(no_group(key, name)) };
     let group = groups.get_mut(name).ok_or_else(|| no_group(key, name))?;
     let mut release = Release::read(args)?;
     let given = release.ids.len();
     let mut result = Ok(());
     release.ids.retain(|&id| {
-        let mut exists =
-            || result.is_ok() && log.contains(id, is_certain).map_err(|error| result = Err(error)) == Ok(true);
+        let mut exists = || result.is_ok() && lookup.contains(log, id).map_err(|error| result = Err(error)) == Ok(true);
         group.delivery(id).is_some() || release.force && exists()
     });
     result.for_key(key)?;
-    // A replay takes every ID in a part for an entry.
-    let is_rewritten = is_resolved && release.force && release.ids.len() < given;
+    let is_rewritten = lookup.must_log_only_found() && release.force && release.ids.len() < given;
     let mut plan = Plan::default();
     plan.add_changes(release.ids.len());
     plan.finish_group(group, if release.force { Change::Inserted } else { Change::Claimed });

@@ -5,7 +5,7 @@ use crate::bytes::xxh3::xxh3_128;
 use crate::commands::{Context, Handled, Options, Outcome, int};
 use crate::memory::room_for;
 use crate::resp::{Args, Fault};
-use crate::structures::parts::ForKey;
+use crate::structures::ForKey;
 use crate::structures::stream::{Idempotency, Retention, StreamId};
 
 /// How many expired records each new record removes. A replica has no active expiration, so this bounds its memory.

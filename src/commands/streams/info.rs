@@ -4,8 +4,8 @@ use super::read::write_entries;
 use super::{no_group_in, reply_help, write_entry, write_id};
 use crate::commands::{Context, Handled, Outcome, int};
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::parts::{ForKey, Read};
 use crate::structures::stream::{Consumer, Group, Order, Stream, StreamId};
+use crate::structures::{ForKey, Read};
 
 fn int_or_null(reply: &mut Reply, number: Option<i64>) {
     match number {

@@ -4,12 +4,13 @@
 use super::groups::{GroupEffects, find_or_create_consumer, record_group_effects, record_position};
 use super::plan::{Change, Plan};
 use super::{interval_end, interval_start, no_group, quoting_error, strict_id, write_entry, write_id};
+use crate::collections::stream::{Lookup, RepeatableReads};
 use crate::commands::gather::list_arguments;
 use crate::commands::{Context, Handled, Options, Outcome, int, int_in};
 use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::parts::{ForKey, Read};
 use crate::structures::stream::{Group, Stream, StreamId};
+use crate::structures::{ForKey, Read};
 
 /// The filters of the extended form of XPENDING.
 struct Window<'a> {
@@ -161,9 +162,9 @@ type Examine<'e> = &'e mut dyn FnMut(StreamId, bool) -> Read<bool>;
 /// Reports the IDs that a command examines. Returns how that changes the group.
 type Claims<'c> = &'c dyn Fn(&Group, Examine) -> Read<Change>;
 
-/// Checks that there is memory for XCLAIM or XAUTOCLAIM, and reads the parts that they need. The caller pins those.
+/// Checks that there is memory for XCLAIM or XAUTOCLAIM, and reads the entries that they need. The caller must hold [`RepeatableReads`].
 fn plan_claims(ctx: &mut Context, args: Args, just_id: bool, claims: Claims) -> Result<(), Fault> {
-    let is_certain = ctx.keys.trusts_ids();
+    let lookup = Lookup::new(&ctx.keys);
     let Some(ValueRef::Stream(Stream { log, groups, .. })) = ctx.keys.held(args.at(1)) else { return Ok(()) };
     let Some(group) = groups.get(args.at(2)) else { return Ok(()) };
     let mut plan = Plan::default();
@@ -172,7 +173,7 @@ fn plan_claims(ctx: &mut Context, args: Args, just_id: bool, claims: Claims) -> 
         let exists = if is_claimed && !just_id {
             log.with_entry(id, &mut |entry| plan.add_reply(id, Some(entry)))?
         } else {
-            log.contains(id, is_certain)?
+            lookup.contains(log, id)?
         };
         if exists && is_claimed {
             plan.add_delivery(id, group.delivery(id).map_or(0, |delivery| delivery.count));
@@ -195,8 +196,8 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     }
     let min_idle_ms = min_idle(args.at(4), "ERR Invalid min-idle-time argument for XCLAIM")?;
     let claim = Claim::read(args, now, ctx.keys.space().is_repeated())?;
-    let _pinned = ctx.keys.pin_parts();
-    let is_certain = ctx.keys.trusts_ids();
+    let _reads = RepeatableReads::begin(&ctx.keys);
+    let lookup = Lookup::new(&ctx.keys);
     plan_claims(ctx, args, claim.just_id, &|group, examine| {
         let claimed =
             |id: &&StreamId| group.delivery(**id).map_or(claim.force, |delivery| delivery.is_idle(min_idle_ms, now));
@@ -223,7 +224,7 @@ pub(super) fn xclaim(ctx: &mut Context, args: Args) -> Handled {
     let mut effects = GroupEffects::new(recording);
     let (mark, mut count, mut changes) = (reply.defer(), 0, 0);
     for &id in &claim.ids {
-        if !log.contains(id, is_certain).for_key(key)? {
+        if !lookup.contains(log, id).for_key(key)? {
             // A deleted entry is removed from the pending entries.
             if group.acknowledge(id) {
                 effects.dropped(id);
@@ -286,7 +287,7 @@ pub(super) fn xautoclaim(ctx: &mut Context, args: Args) -> Handled {
     }
     // Redis counts this as a read in its hit and miss statistics.
     ctx.keys.read_stream(key)?;
-    let _pinned = ctx.keys.pin_parts();
+    let _reads = RepeatableReads::begin(&ctx.keys);
     plan_claims(ctx, args, just_id, &|group, examine| {
         let mut left = max_count;
         for (id, delivery) in group.pending_from(start).take(max_count.saturating_mul(SCANS_PER_CLAIM)) {

@@ -5,12 +5,13 @@ use super::groups::{GroupEffects, find_or_create_consumer};
 use super::plan::{Change, Plan};
 use super::{interval_end, interval_start, quoting_error, strict_id, write_entry, write_id};
 use crate::bytes::c_text;
+use crate::collections::stream::{RepeatableReads, read_ahead, undelivered};
 use crate::commands::gather::argument_list;
 use crate::commands::{Context, Handled, Outcome, TimeoutReply, Wait, int};
 use crate::keyspace::ValueRef;
 use crate::resp::{Args, Fault, Reply};
-use crate::structures::parts::{ForKey, Read};
 use crate::structures::stream::{ConsumerId, Delivery, Entry, Group, Log, Order, Stream, StreamId};
+use crate::structures::{ForKey, Read};
 use std::ops::RangeInclusive;
 
 fn range(ctx: &mut Context, args: Args, reverse: bool) -> Handled {
@@ -286,8 +287,8 @@ pub(super) fn xreadgroup(ctx: &mut Context, args: Args) -> Handled {
             },
         });
     }
-    // The plan reads every part that the delivery needs, which then cannot fail.
-    let _pinned = ctx.keys.pin_parts();
+    // The plan reads every entry that the delivery needs, which then cannot fail.
+    let _reads = RepeatableReads::begin(&ctx.keys);
     plan(ctx, args, &reading, &wanted)?.reserve(ctx)?;
     let (mark, mut streams) = (ctx.reply.defer(), 0);
     let mut retry_at = None;
@@ -367,10 +368,8 @@ fn plan(ctx: &mut Context, args: Args, reading: &ReadOptions, wanted: &[Selectio
         let Some(ValueRef::Stream(Stream { log, groups, .. })) = ctx.keys.held(key) else { continue };
         let Some(group) = groups.get(group_name) else { continue };
         plan.begin_group(key, group, consumer_name);
-        if log.has_parts() {
-            let repeats = args.iter_from(reading.keys_at).take(index).filter(|&other| other == key).count();
-            read_ahead(log, group, reading, repeats).for_key(key)?;
-        }
+        let repeats = || args.iter_from(reading.keys_at).take(index).filter(|&other| other == key).count();
+        read_ahead(log, group, reading.max_count, reading.claim.is_some(), repeats).for_key(key)?;
         if let Selection::History(after) = wanted {
             let consumer = group.find_consumer(consumer_name).map(|consumer| group.consumer(consumer));
             let start = after.next().unwrap_or(StreamId::MAX);
@@ -408,28 +407,6 @@ fn plan(ctx: &mut Context, args: Args, reading: &ReadOptions, wanted: &[Selectio
         plan.finish_group(group, if is_appended { Change::Appended } else { Change::Inserted });
     }
     Ok(plan)
-}
-
-fn undelivered(group: &Group) -> RangeInclusive<StreamId> {
-    group.last.next().unwrap_or(StreamId::MAX)..=StreamId::MAX
-}
-
-/// Reads the parts that a delivery needs beyond its plan: the last one, and those for a stream that `repeats` in the command.
-fn read_ahead(log: &Log, group: &Group, reading: &ReadOptions, repeats: usize) -> Read<()> {
-    log.last_live()?;
-    if repeats > 0 {
-        let (max_count, mut result) = (reading.max_count.saturating_mul(repeats + 1), Ok(true));
-        log.visit(undelivered(group), Order::OldestFirst, max_count, &mut |entry| {
-            if result.is_ok() {
-                result = log.with_entry(entry.id, &mut |_| {});
-            }
-        })?;
-        result?;
-        for (id, _) in group.pending_from(StreamId::MIN).filter(|_| reading.claim.is_some()) {
-            log.with_entry(id, &mut |_| {})?;
-        }
-    }
-    Ok(())
 }
 
 fn meaningless(id: char) -> Fault {

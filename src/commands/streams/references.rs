@@ -1,7 +1,8 @@
 //! XDELEX and XACKDEL, which delete entries and take account of references from consumer groups.
 
 use super::plan::EFFECT_IDS;
-use super::{Deletable, strict_id};
+use super::strict_id;
+use crate::collections::stream::{Deletion, Policy};
 use crate::commands::gather::list_arguments;
 use crate::commands::{Context, Handled, Outcome, Size, int_in};
 use crate::keyspace::Class;
@@ -9,23 +10,10 @@ use crate::memory::Need;
 use crate::resp::{Args, CODE_SIZE, Fault};
 use crate::structures::stream::{Stream, StreamId};
 
-/// How deleting an entry treats the groups in which it is pending.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Policy {
-    /// KEEPREF: the entry stays pending.
-    KeepRef,
-    /// DELREF: the entry is removed from the pending entries of all groups.
-    DelRef,
-    /// ACKED: the entry is deleted only if every group has read and acknowledged it.
-    Acked,
-}
-
-impl Policy {
-    /// Parses the argument at `at`, if it names a policy.
-    pub(super) fn named(args: Args, at: usize) -> Option<Policy> {
-        let named = [("KEEPREF", Policy::KeepRef), ("DELREF", Policy::DelRef), ("ACKED", Policy::Acked)];
-        named.into_iter().find_map(|(word, policy)| args.is(at, word).then_some(policy))
-    }
+/// Parses the argument at `at`, if it names a policy.
+pub(super) fn policy_at(args: Args, at: usize) -> Option<Policy> {
+    let named = [("KEEPREF", Policy::KeepRef), ("DELREF", Policy::DelRef), ("ACKED", Policy::Acked)];
+    named.into_iter().find_map(|(word, policy)| args.is(at, word).then_some(policy))
 }
 
 /// The reply for an entry that does not exist or, in XACKDEL, is not pending.
@@ -38,7 +26,7 @@ const REFERENCED: i64 = 2;
 fn read(args: Args<'_>, mut at: usize) -> Result<(Policy, Vec<&[u8]>), Fault> {
     let (mut policy, mut ids) = (None, None);
     while at < args.len() {
-        if let Some(one) = Policy::named(args, at).filter(|_| policy.is_none()) {
+        if let Some(one) = policy_at(args, at).filter(|_| policy.is_none()) {
             policy = Some(one);
             at += 1;
         } else if args.is(at, "IDS") && at + 1 < args.len() {
@@ -79,7 +67,7 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
     if is_recording {
         reserve_effects(ctx, args, &ids, policy == Policy::DelRef)?;
     }
-    let mut deletable = Deletable::find(ctx, key, &ids)?;
+    let mut deletion = Deletion::prepare(&mut ctx.keys, ctx.room, key, &ids)?;
     let Some(stream) = ctx.keys.stream_mut(key)? else { return Err(Fault::NoSuchKey) };
     ctx.reply.array(ids.len());
     let (mut deleted, mut changed) = (0, 0);
@@ -103,7 +91,7 @@ fn delete(ctx: &mut Context, args: Args, group: Option<&[u8]>) -> Handled {
             touched |= groups.forget(id);
         }
         let kept = policy == Policy::Acked && groups.need(id);
-        let is_deleted = !kept && deletable.delete(log, id);
+        let is_deleted = !kept && deletion.commit(log, id);
         ctx.reply.int(match (kept, is_deleted || group.is_some()) {
             (true, _) => REFERENCED,
             (false, true) => DELETED,

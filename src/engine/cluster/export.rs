@@ -42,8 +42,8 @@ use crate::engine::{Engine, Scripts, Sessions};
 use crate::keyspace::{ExportId, KeyCursor, Keyspace, Next, SEGMENTS, STORES_VALUES};
 use crate::memory::{is_room_for, leaving, reserve_urgently};
 use crate::resp::Fault;
+use crate::structures::StoredError;
 use crate::structures::export::Words;
-use crate::structures::parts::StoredError;
 
 /// The most keys that one batch examines, and that one step of dropping slots deletes.
 const MAX_SCANNED_KEYS: usize = 10_000;

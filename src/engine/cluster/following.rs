@@ -21,10 +21,10 @@ use crate::engine::command::table::{Run, Table};
 use crate::keyspace::{ExportId, KeyCursor, KeySnapshot, Keyspace, ValueRef, Words};
 use crate::memory::{allocated, copy_sparing, is_room_for, room_for};
 use crate::resp::{Args, Parsed, Parser};
+use crate::structures::StoredError;
 use crate::structures::list::End;
 use crate::structures::listpack::Item;
 use crate::structures::ordered::OrderedMap;
-use crate::structures::parts::StoredError;
 use std::rc::Rc;
 
 /// An export that has produced no batch for this long stops following keys, because it may be keeping sweeps from running.

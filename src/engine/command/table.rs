@@ -2,13 +2,15 @@
 //! commands at compile time.
 
 mod list;
+mod logged;
 
 pub use list::List;
 
 use crate::bytes::constant::{find, starts_with};
+use crate::collections::EFFECT;
+use crate::commands::DataHandler;
 use crate::commands::grammar::{Begin, KeySpec};
 use crate::commands::spec::{Declared, Spec, flags, marks};
-use crate::commands::{DataHandler, parts};
 use crate::engine::EngineHandler;
 use crate::keyspace::STORES_VALUES;
 use crate::resp::{Args, Fault, MAX_QUOTED_BYTES, quoted};
@@ -226,11 +228,11 @@ impl Table {
     /// The effect that only the log has, if `args` name it. Its statistics go to the first command, until recovery resets them.
     #[inline]
     pub(super) fn logged_only(args: Args) -> Option<Command> {
-        const COMMAND: Command = match parts::LOGGED {
+        const COMMAND: Command = match logged::LOGGED {
             [Declared { spec, run: Some(handler) }] => Command::new(spec, Run::Data(*handler)),
             _ => panic!("there is one such effect"),
         };
-        (STORES_VALUES && args.len() == 3 && args.at(0) == parts::EFFECT).then_some(COMMAND)
+        (STORES_VALUES && args.len() == 3 && args.at(0) == EFFECT).then_some(COMMAND)
     }
 
     /// Like [`Table::resolve`], for an effect in the log.

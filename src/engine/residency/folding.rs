@@ -4,7 +4,7 @@
 //! Steps run between commands, once all changes are logged. A write pays for about as many as it may have caused, and ticks run
 //! the rest.
 
-use crate::commands::parts::{EFFECT, SPLICE};
+use crate::collections::{EFFECT, SPLICE};
 use crate::engine::Engine;
 use crate::engine::memory::MAX_KEY;
 use crate::keyspace::{Entry, Handle, Unfolded, Words};

@@ -24,6 +24,7 @@ use crate::structures::block::PackedBox;
 use crate::structures::listpack::{self, Item, Listpack};
 pub use export::ExportCursor;
 use large::Large;
+pub use parts::{Excerpt, Prepared};
 use small::{Small, read_score};
 
 /// The result of an insert.

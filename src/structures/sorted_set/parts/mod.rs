@@ -6,6 +6,9 @@ mod copy;
 mod read;
 mod write;
 
+pub use copy::Excerpt;
+pub use write::Prepared;
+
 use super::large::Large;
 use super::{Form, SortedSet};
 use crate::bytes::hash_bytes;

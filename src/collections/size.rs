@@ -2,6 +2,7 @@
 
 use crate::memory::Need;
 use crate::resp::{Args, bulk_size};
+use crate::structures::sorted_set::SortedSet;
 
 /// The overhead of a member in a hash table, in bytes, including the allocator's overhead and the table's growth.
 const SET_MEMBER: usize = 32;
@@ -45,8 +46,15 @@ impl Size {
     }
 
     /// The sizes of a command's arguments before index `at`, and of the others.
-    pub(super) fn split(args: Args, at: usize) -> [Size; 2] {
+    pub(crate) fn split(args: Args, at: usize) -> [Size; 2] {
         [args.iter_from(0).take(at).map(<[u8]>::len).collect(), args.iter_from(at).map(<[u8]>::len).collect()]
+    }
+
+    /// The likely size of `count` members of a sorted set in parts.
+    pub(super) fn of_members(set: &SortedSet, count: usize) -> Size {
+        let mut size = Size::default();
+        size.add_many(count, set.mean_member_bytes());
+        size
     }
 
     /// Adds a string.
@@ -85,7 +93,7 @@ impl Size {
     }
 
     /// The memory for a value of these elements, each of which takes `overhead` more bytes.
-    pub(super) fn as_value(self, overhead: usize) -> Need {
+    pub(crate) fn as_value(self, overhead: usize) -> Need {
         let mut need = Need::default();
         // The index of a large value is contiguous, and is copied when it doubles.
         need.value(self.with(overhead), self.longest).piece(self.count);
@@ -93,17 +101,17 @@ impl Size {
     }
 
     /// The memory for a set of these members.
-    pub(super) fn as_set(self) -> Need {
+    pub(crate) fn as_set(self) -> Need {
         self.as_value(SET_MEMBER)
     }
 
     /// The memory for a sorted set of these members.
-    pub(super) fn as_sorted_set(self) -> Need {
+    pub(crate) fn as_sorted_set(self) -> Need {
         self.as_value(SORTED_SET_MEMBER)
     }
 
     /// The same for a set that is built at once. Only its final size may displace other keys: the rest is working space.
-    pub(super) fn as_sorted_result(self) -> Need {
+    pub(crate) fn as_sorted_result(self) -> Need {
         let mut need = self.as_sorted_set();
         need.stored = self.with(BUILT_SORTED_SET_MEMBER);
         need
@@ -120,7 +128,7 @@ impl Size {
     }
 
     /// The memory for a list of these elements.
-    pub(super) fn as_list(self) -> Need {
+    pub(crate) fn as_list(self) -> Need {
         // A node that is being filled has spare capacity.
         let size = Size { bytes: self.bytes + self.bytes / 16, longest: self.longest.max(16 << 10), ..self };
         size.as_value(LIST_ELEMENT)

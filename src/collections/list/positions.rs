@@ -1,10 +1,11 @@
 //! LREM and LINSERT on a list in parts. They search the list, so the log gets the positions that they have found instead of
-//! the command. `commands::parts` has the records.
+//! the command. `collections::effect` has the records.
 
-use super::{fill, removed, unfold};
-use crate::commands::Context;
-use crate::commands::parts::{INSERT, REMOVE, log_resolved, reserve_record, reserve_whole};
-use crate::keyspace::{Class, ValueRef};
+use super::keys::{fill, note_removed, unfold};
+use crate::collections::copies::reserve_whole;
+use crate::collections::effect::{INSERT, REMOVE, log_resolved, reserve_record};
+use crate::collections::room::Room;
+use crate::keyspace::{Class, Keys, ValueRef};
 use crate::memory::{Need, grow_buffer};
 use crate::resp::Fault;
 use crate::structures::list::{End, List};
@@ -62,61 +63,90 @@ fn decode(mut gaps: &[u8]) -> impl Iterator<Item = u64> + Clone + '_ {
 }
 
 /// Applies the result of [`find`], and returns the number of removed elements.
-pub(super) fn remove_and_log(ctx: &mut Context, key: &[u8], record: Vec<u8>) -> Result<usize, Fault> {
-    reserve_record(ctx, key, record.len())?;
-    let count = remove_at(ctx, key, &record[1..])?;
+pub(super) fn remove_and_log(
+    keys: &mut Keys,
+    room: &mut dyn Room,
+    key: &[u8],
+    record: Vec<u8>,
+) -> Result<usize, Fault> {
+    reserve_record(room, key, record.len())?;
+    let count = remove_at(keys, room, key, &record[1..])?;
     if count > 0 {
-        log_resolved(ctx, key, record.into());
+        log_resolved(keys, key, record.into());
     }
     Ok(count)
 }
 
+/// Repeats [`remove_and_log`].
+pub(in crate::collections) fn replay_removal(
+    keys: &mut Keys,
+    room: &mut dyn Room,
+    key: &[u8],
+    gaps: &[u8],
+) -> Result<(), Fault> {
+    let count = remove_at(keys, room, key, gaps)?;
+    if count > 0 {
+        note_removed(keys, key, "lrem", count);
+    }
+    Ok(())
+}
+
 /// Removes the elements at the positions of a record, and returns their number.
-pub(in crate::commands) fn remove_at(ctx: &mut Context, key: &[u8], gaps: &[u8]) -> Result<usize, Fault> {
+fn remove_at(keys: &mut Keys, room: &mut dyn Room, key: &[u8], gaps: &[u8]) -> Result<usize, Fault> {
     let count = decode(gaps).count();
-    let stored = ctx.keys.held(key).map_or(0, ValueRef::part_bytes);
+    let stored = keys.held(key).map_or(0, ValueRef::part_bytes);
     if count == 0 {
         return Ok(0);
     }
     if count as u64 * TOMBSTONE_BYTES as u64 > stored {
         // The elements themselves take less memory than their tombstones would.
-        reserve_whole(ctx, key)?;
-        unfold(ctx, key, |list| Some(list.root()?.parts().next()?.0))?;
+        reserve_whole(keys, room, key)?;
+        unfold(keys, key, |list| Some(list.root()?.parts().next()?.0))?;
     } else {
-        ctx.room.reserve(Need::default().blocks(count * TOMBSTONE_BYTES, 0).piece(count * TOMBSTONE_BYTES / 4))?;
+        room.reserve(Need::default().blocks(count * TOMBSTONE_BYTES, 0).piece(count * TOMBSTONE_BYTES / 4))?;
     }
-    let list = ctx.keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
+    let list = keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
     list.remove_positions(&mut decode(gaps));
-    removed(ctx, key, "lrem", count);
     Ok(count)
 }
 
 /// Inserts an element, and returns the new length.
-pub(super) fn insert_and_log(ctx: &mut Context, key: &[u8], index: usize, element: &[u8]) -> Result<usize, Fault> {
-    reserve_record(ctx, key, 1 + NUMBER_BYTES + element.len())?;
+pub(super) fn insert_and_log(
+    keys: &mut Keys,
+    room: &mut dyn Room,
+    key: &[u8],
+    index: usize,
+    element: &[u8],
+) -> Result<usize, Fault> {
+    reserve_record(room, key, 1 + NUMBER_BYTES + element.len())?;
     let mut record = Vec::with_capacity(1 + NUMBER_BYTES + element.len());
     record.push(INSERT);
     put_number(&mut record, index as u64);
     record.extend_from_slice(element);
-    let length = insert_at(ctx, key, index, element)?;
-    log_resolved(ctx, key, record.into());
+    let length = insert_at(keys, key, index, element)?;
+    log_resolved(keys, key, record.into());
     Ok(length)
 }
 
 /// Repeats [`insert_and_log`].
-pub(in crate::commands) fn replay_insert(ctx: &mut Context, key: &[u8], mut record: &[u8]) -> Result<(), Fault> {
+pub(in crate::collections) fn replay_insert(
+    keys: &mut Keys,
+    room: &mut dyn Room,
+    key: &[u8],
+    mut record: &[u8],
+) -> Result<(), Fault> {
     let index = take_number(&mut record).and_then(|index| usize::try_from(index).ok()).ok_or(Fault::Syntax)?;
-    ctx.room.reserve(Need::default().piece(record.len()))?;
-    insert_at(ctx, key, index, record).map(drop)
+    room.reserve(Need::default().piece(record.len()))?;
+    insert_at(keys, key, index, record)?;
+    keys.modified(key, Class::LIST, "linsert");
+    Ok(())
 }
 
-fn insert_at(ctx: &mut Context, key: &[u8], index: usize, element: &[u8]) -> Result<usize, Fault> {
-    unfold(ctx, key, |list| list.part_at(index))?;
-    let fill = fill(ctx);
-    let list = ctx.keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
+fn insert_at(keys: &mut Keys, key: &[u8], index: usize, element: &[u8]) -> Result<usize, Fault> {
+    unfold(keys, key, |list| list.part_at(index))?;
+    let fill = fill(keys);
+    let list = keys.list_mut(key)?.ok_or(Fault::NoSuchKey)?;
     list.make_room(element.len(), 1, fill);
     list.insert(index, element, fill);
-    let length = list.len();
-    ctx.keys.modified(key, Class::LIST, "linsert");
-    Ok(length)
+    Ok(list.len())
 }
