@@ -1,5 +1,5 @@
 // `npm run bench [-- section ...] [--json file] [--against DIR]`: what Cachelet costs, beside its peers in the same run.
-// With --against, in-process, cache-work, resp, tcp, values, clients, queues, leaderboards and first-value measure another build too, in turns with this one: DIR is its dist directory.
+// With --against, in-process, cache-work, resp, tcp, values, clients, queues, leaderboards, collections and first-value measure another build too, in turns with this one: DIR is its dist directory.
 //
 // Machines drift, so nothing here is a bare number: every row is measured in turn with what it is compared to,
 // several rounds of each, and the ratio of the medians is what counts. Timings are never test assertions.
@@ -46,6 +46,7 @@ const sections = {
   queues: () => import("./queues.mjs"),
   leaderboards: () => import("./leaderboards.mjs"),
   conversion: () => import("./conversion.mjs"),
+  collections: () => import("./collections.mjs"),
   backups: () => import("./backups.mjs"),
   bullmq: () => import("./bullmq.mjs"),
   "open-next": () => import("./open-next.mjs"),

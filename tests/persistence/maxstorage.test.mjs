@@ -38,14 +38,14 @@ function checkNoLeak(place) {
 const formatOf = ({ objects }) =>
   Math.max(...[...objects].filter(([name]) => /^(manifest|log)/.test(name)).map(([, bytes]) => bytes[13]));
 
-/** Commands that build a value of about 30 KB of each type. */
+/** Commands that build a value of about 20 KB of each type, which is stored whole. */
 const BUILDERS = {
-  hash: (key, n) => ["HSET", key, ...range(100).flatMap((at) => [`f${at}`, text(n + at, 300)])],
-  list: (key, n) => ["RPUSH", key, ...range(100).map((at) => text(n + at, 300))],
-  set: (key, n) => ["SADD", key, ...range(100).map((at) => text(n + at, 300))],
-  zset: (key, n) => ["ZADD", key, ...range(100).flatMap((at) => [at, text(n + at, 300)])],
-  stream: (key, n) => ["XADD", key, "1-1", ...range(100).flatMap((at) => [`f${at}`, text(n + at, 300)])],
-  json: (key, n) => ["JSON.SET", key, "$", JSON.stringify(range(100).map((at) => text(n + at, 300)))],
+  hash: (key, n) => ["HSET", key, ...range(100).flatMap((at) => [`f${at}`, text(n + at, 200)])],
+  list: (key, n) => ["RPUSH", key, ...range(100).map((at) => text(n + at, 200))],
+  set: (key, n) => ["SADD", key, ...range(100).map((at) => text(n + at, 200))],
+  zset: (key, n) => ["ZADD", key, ...range(100).flatMap((at) => [at, text(n + at, 200)])],
+  stream: (key, n) => ["XADD", key, "1-1", ...range(100).flatMap((at) => [`f${at}`, text(n + at, 200)])],
+  json: (key, n) => ["JSON.SET", key, "$", JSON.stringify(range(100).map((at) => text(n + at, 200)))],
 };
 
 for (const loadOnDemand of [true, false]) {
@@ -119,7 +119,7 @@ test("a write that changes nothing stores nothing, and unloading is invisible", 
   db.call("WATCH", "set");
   db.call("DEBUG", "UNLOAD-VALUES");
   const { get, put } = place.counted(() => {
-    assert.deepEqual([db.sadd("set", text(0, 300)), db.srem("set", "none")], [0, 0]);
+    assert.deepEqual([db.sadd("set", text(0, 200)), db.srem("set", "none")], [0, 0]);
     db.call("DEBUG", "UNLOAD-VALUES");
   });
   db.call("MULTI");

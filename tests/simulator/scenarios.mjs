@@ -3,7 +3,7 @@
 import { MB, range } from "../memory/support/values.mjs";
 import { longCollections } from "./parts.mjs";
 import { PROBE_NAMES } from "./rollbacks.mjs";
-import { STALL_SCENARIOS } from "./stall-scenarios.mjs";
+import { mediumCollections, STALL_SCENARIOS } from "./stall-scenarios.mjs";
 
 const SQLITE = { disk: "sqlite", appendfsync: "always" };
 const AMPLE_STORAGE = 1024 * MB;
@@ -333,6 +333,9 @@ const SCENARIOS = {
 /** From seed 3001 on, these take the remainders from 5 on of another prime. Earlier seeds keep their plans. */
 const stallScenarioOf = (seed) => (seed > 3000 ? STALL_SCENARIOS[(seed % 23) - 5] : undefined);
 
+/** From seed 60001 on, one more remainder of that prime has medium collections. */
+const hasMediumCollections = (seed) => seed > 60_000 && seed % 23 === 10;
+
 /** From seed 5001 on, the seeds with these remainders of a third prime have tiny parts. */
 const PARTS_INTERVAL = 19;
 const PARTS_SCENARIOS = {
@@ -354,6 +357,7 @@ export const usesSortedSets = (seed) => hasTinyParts(seed) && seed > 8000 && see
 /** Returns undefined for a seed that mixes all steps. */
 export function scenarioOf(seed) {
   if (hasTinyParts(seed)) return PARTS_SCENARIOS[seed % PARTS_INTERVAL];
+  if (hasMediumCollections(seed)) return mediumCollections;
   return stallScenarioOf(seed) ?? SCENARIOS[seed % INTERVAL];
 }
 

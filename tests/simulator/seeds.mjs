@@ -25,7 +25,11 @@ export const PARTS_SEEDS = [...LIST_SEEDS, ...SORTED_SET_SEEDS];
 
 /** These follow stall-scenarios.mjs. In the first group, a limit refuses the growth of collections, or KEYS. */
 export const REFUSAL_SEEDS = [4421, 4214, 3251, 4674, 4766, 4973];
-export const STALL_SEEDS = [...REFUSAL_SEEDS, 3548, 3089];
+
+/** This one writes to medium sorted sets in turn. */
+const MEDIUM_SEED = 60707;
+
+export const STALL_SEEDS = [...REFUSAL_SEEDS, 3548, 3089, MEDIUM_SEED];
 
 /**
  * These depend on the layout of the heap: many small copies for a snapshot, a push of two large elements, a replica's

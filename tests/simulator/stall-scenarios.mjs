@@ -98,4 +98,21 @@ const longReply = {
   ],
 };
 
+/** Chat histories that are too small to be folded as they grow exceed the memory together, and are written in turn. */
+export const mediumCollections = {
+  settings: (random) => ({ ...OBJECT, memoryLimit: random.pick([6, 8]) * MB, policy: "noeviction" }),
+  steps({ random, capacity }) {
+    const group = random.pick(["list", "stream", "sorted-set"]);
+    const size = random.logUniform(100, 250);
+    const bytes = random.logUniform(80_000, 220_000);
+    const count = Math.ceil(bytes / size);
+    const keys = range(Math.ceil(capacity / bytes), (at) => `history:${at}`);
+    const fills = keys.map((key) => ({ kind: "fill", group, key, size, count, first: 0, order: "sorted", batch: 500 }));
+    const rounds = 8;
+    const inTurn = (at) => ({ kind: "inTurn", keys, group, size, rounds, first: count + at * rounds });
+    const restart = { kind: "restart", downtime: 0, compare: false };
+    return [{ kind: "fits", during: [...fills, inTurn(0)] }, restart, { kind: "fits", during: [inTurn(1)] }];
+  },
+};
+
 export const STALL_SCENARIOS = [growingCollections, longPipelines, smallerMemory, longReply];

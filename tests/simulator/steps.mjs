@@ -126,6 +126,20 @@ const STEPS = {
     }
   },
 
+  /** Adds one element to each of the `keys` in turn, `rounds` times. The first round may fold them, so its work does not count. */
+  async inTurn(world, { keys, group, first, size, rounds }) {
+    const round = async (index) => {
+      for (const key of keys) {
+        const [commands] = fillPipelines({ group, key, first: index, size, count: 1, batch: 1, order: "sorted" });
+        await world.send(commands, { keys: [key] });
+      }
+    };
+    await round(first);
+    const workSoFar = world.meter.start();
+    for (let done = 1; done < rounds; done++) await round(first + done);
+    await world.workload.checkInTurn(group, workSoFar(), (rounds - 1) * keys.length, size);
+  },
+
   populate: (world, step) => sendAll(world, populatePipelines(step)),
 
   /** Wasm memory never shrinks, so this checks its peak since the last restart. */

@@ -20,7 +20,8 @@ import { Failure, kilobytes } from "./failure.mjs";
  * @property {number} pageBytes the size of all pages
  * @property {boolean} hasStoredValues whether any value has moved out by itself
  * @property {number} largest the size of the largest collection or hash tag, which can only be loaded or stored whole, plus
- *   that of a lagging replica's buffer, which is copied whole when it grows
+ *   that of a lagging replica's buffer, which is copied whole when it grows. One write may fold a whole collection, so the
+ *   rule `inTurn` bounds the mean of many without this allowance
  */
 
 /** The bounds below are the design's worst cases, but its sizes are approximate. A request fails at this multiple. */
@@ -45,6 +46,12 @@ const MIN_STORED_BYTES = 1024;
 /** A sorted set has two trees, and a tiny index page is rewritten about as often as a leaf, because it buffers few edits. */
 const PARTS_PER_TINY_LEAF = 4;
 
+/** A collection is folded into leaves of this size. */
+const LEAF_BYTES = 16 << 10;
+
+/** A sorted set buffers edits up to an eighth of its size, so that at least this many short writes share a new leaf. */
+const WRITES_PER_LEAF = 4;
+
 /** A checkpoint passes at most this much to the store at once. */
 const SLICE_BYTES = MB;
 
@@ -60,11 +67,13 @@ const LOG_BYTES = 2 * (320 << 10);
 /** The manifest has a page table of 84 bytes for each segment, with up to 32 amendments of 8 bytes. */
 const MANIFEST_BYTES = SEGMENTS * (84 + 32 * 8);
 
+const rounded = (count) => String(Number(count.toFixed(2)));
+
 const UNITS = {
   bytesRead: ["reads too much", kilobytes],
   bytesStored: ["stores too much", kilobytes],
-  valuesStored: ["rewrites too many pages and values", String],
-  deletions: ["deletes too many pages and values", String],
+  valuesStored: ["rewrites too many pages and values", rounded],
+  deletions: ["deletes too many pages and values", rounded],
 };
 
 /** Data moves out from half of `memoryLimit` on, and small keys may fill half of that. */
@@ -125,7 +134,7 @@ function excesses(subject, label, work, usual) {
   return Object.entries(UNITS)
     .filter(([name]) => work[name] > TOLERANCE * usual[name])
     .map(([name, [excess, format]]) => {
-      const message = `${format(work[name])} instead of at most ${format(Math.floor(TOLERANCE * usual[name]))}`;
+      const message = `${format(work[name])} instead of at most ${format(TOLERANCE * usual[name])}`;
       return new Failure(`${subject} ${excess}: ${label}`, message);
     });
 }
@@ -143,6 +152,17 @@ export const WORK_RULES = {
   /** It may have to read any amount to learn that it does not fit. It has no use for the memory that it would free. */
   refused: (label, work, demand, database) =>
     excesses("a refused request", label, work, { ...usualWork(demand, database), bytesRead: Infinity }),
+
+  /**
+   * `work` is the mean of short writes to many medium collections in turn, whose roots fit in memory. It does not depend on
+   * their size: a write reads at most an index page and a leaf, and shares its new leaf with others.
+   */
+  inTurn(label, work, { bytes }) {
+    const values = 1 / WRITES_PER_LEAF;
+    const bytesStored = (1 + CATCH_UP) * bytes + LEAF_BYTES;
+    const usual = { bytesRead: 2 * LEAF_BYTES, bytesStored, valuesStored: values, deletions: 2 * values };
+    return excesses("a write in turn", label, work, usual);
+  },
 
   /** `work` includes open(), which reads the manifest, the log, and the chunks that its replay needs. It writes nothing. */
   wakeUp(label, work, demand, database) {

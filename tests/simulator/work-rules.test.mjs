@@ -23,6 +23,14 @@ test("a small command may load a chunk, make room for it and advance a checkpoin
   assert.equal(verdict("small", work), "ok");
 });
 
+test("writes in turn may each read a leaf, but may not load or store a whole collection", () => {
+  const database = { largest: 200_000 };
+  assert.equal(verdict("inTurn", { bytesRead: 20_000, bytesStored: 5_000, valuesStored: 0.3 }, database), "ok");
+  assert.equal(verdict("inTurn", { bytesRead: 100_000 }, database), "a write in turn reads too much");
+  assert.equal(verdict("inTurn", { bytesStored: 100_000 }, database), "a write in turn stores too much");
+  assert.equal(verdict("inTurn", { valuesStored: 1 }, database), "a write in turn rewrites too many pages and values");
+});
+
 test("a small command may not read, store or move out all that is in memory", () => {
   assert.equal(verdict("small", { bytesRead: 8 * MB }), "a small request reads too much");
   assert.equal(verdict("small", { bytesStored: 8 * MB }), "a small request stores too much");

@@ -99,6 +99,13 @@ export class Workload {
     return this.#check(WORK_RULES.small, "INFO", work, NO_DEMAND, demandOf);
   }
 
+  /** Checks the total work of many writes to medium collections in turn, each of which adds this many bytes. */
+  checkInTurn(group, work, writes, bytes) {
+    const mean = Object.fromEntries(Object.entries(work).map(([name, total]) => [name, total / writes]));
+    const demand = { keys: 1, bytes };
+    return this.#check(WORK_RULES.inTurn, group, mean, demand, () => demand);
+  }
+
   /** Checks open() and one GET of a value of this size. */
   checkWakeUp(work, bytes) {
     const demand = { keys: 1, bytes };

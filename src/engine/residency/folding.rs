@@ -72,7 +72,7 @@ impl Engine {
     }
 
     /// Folds some pieces of a collection that should shrink rather than be stored whole, and returns whether that has freed any.
-    /// Returns `None` for any other value.
+    /// Returns `None` for any other value, and for a medium collection that cannot be folded now. Storing takes less memory.
     pub(super) fn fold_for_memory(&mut self, db: usize, key: &[u8]) -> Option<bool> {
         let sizes = self.keyspace.stored.folding_sizes()?;
         let foldable_bytes = |engine: &Engine| {
@@ -80,7 +80,13 @@ impl Engine {
         };
         let before = foldable_bytes(self)?;
         self.tidy_root(self.keyspace.handle(db, key), sizes.for_short_memory(), &mut { MIN_STEPS * MIN_STEPS });
-        Some(foldable_bytes(self).is_none_or(|after| after < before))
+        let has_shrunk = foldable_bytes(self).is_none_or(|after| after < before);
+        let is_storable = || self.keyspace.find(db, key).is_some_and(|entry| self.memory.may_store(entry));
+        let is_medium = before <= 2 * sizes.folded_bytes();
+        if !has_shrunk && is_medium && self.may_move_out() && is_storable() {
+            return None;
+        }
+        Some(has_shrunk)
     }
 
     /// Merges the edits of the sorted set that has the most, as far as the store has room. Returns whether it has merged any.

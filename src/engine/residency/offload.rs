@@ -388,7 +388,7 @@ impl Engine {
         name.is_some_and(|name| self.move_out(key.db(), &name))
     }
 
-    /// Moves a resident value to the store, and drops it from memory. Of a large ordered collection, it moves some pieces.
+    /// Moves a resident value to the store, and drops it from memory. Of a large or medium ordered collection, it moves some pieces.
     fn move_out(&mut self, db: usize, key: &[u8]) -> bool {
         debug_assert!(self.keyspace.changes.is_recorded(), "a replay would apply an effect to its own result");
         if !can_allocate_block(2 * UNIT) {

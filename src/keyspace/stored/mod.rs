@@ -15,7 +15,8 @@
 //!
 //! The engine loads a command's values before it runs (`cache.rs`), so handlers see ordinary values. `residents.rs` finds
 //! the values to move out, and `reclaim.rs` deletes those that nothing refers to any more. `staging.rs` stores values before
-//! the database has opened. A large list or stream is stored in parts instead (`parts.rs`), and only its root moves as above.
+//! the database has opened. A list, a stream or a sorted set above about 30 KB is stored in parts instead (`parts.rs`), and only
+//! its root moves as above.
 
 mod cache;
 mod marking;

@@ -1,5 +1,9 @@
 //! Chooses the next step that keeps a root small. Apart from converting a sorted set, a step writes at most the parts on
 //! the paths below one index page.
+//!
+//! A *large* collection is folded as it grows. A *medium* one stays whole, and so at full speed, until it has to leave memory.
+//! Stored whole, it would be read and written again for each write, so it is folded then ([`Sizes::for_short_memory`]). Its root
+//! is small enough to stay in memory beside thousands of others, and from then on takes the same steps as a large one's.
 
 use super::sorted::{Builder, Flusher};
 use super::{Node, Part, Piece, PieceRef, Read, Root, Splice, WHOLE};
@@ -8,6 +12,10 @@ use std::ops::Range;
 
 /// A collection is folded once its nodes would fill this many leaves.
 const FOLDED_LEAVES: usize = 16;
+
+/// One that has to leave memory is folded from this fraction of that size on. Stored whole, a larger one would cost more than
+/// 3.5 rows for each write, because reading it brings the next checkpoint closer.
+const MEDIUM_SHARE: usize = 9;
 
 /// A root that has parts keeps the nodes of up to this many leaves, so that nearby writes share their rewrite.
 const RESIDENT_LEAVES: usize = 4;
@@ -21,10 +29,10 @@ const SORTED_ROOT_PAGES: usize = 4 * ROOT_PAGES;
 /// An index page may have this many parts, however large they are, so that a split leaves two in each half.
 const MIN_CHILDREN: usize = 3;
 
-/// A sorted set returns to memory when its parts have this fraction of the size at which it is folded.
-const UNFOLDED_SHARE: u64 = 8;
+/// A short member of a sorted set takes less memory than this, but far more than in the store.
+const SHORT_MEMBER_BYTES: usize = 64;
 
-/// It stays whole if a member exceeds this fraction of memory, because editing and merging one takes about ten copies,
+/// A sorted set stays whole if a member exceeds this fraction of memory, because editing and merging one takes about ten copies,
 /// each in one piece.
 const MEMBER_SHARE: usize = 64;
 
@@ -58,7 +66,7 @@ pub struct Sizes {
     memory_bytes: usize,
     /// The size of the edits that a sorted set buffers, in place of the usual limits.
     edit_bytes: Option<usize>,
-    /// The root of a sorted set gives up its leaves for index pages.
+    /// The collection would otherwise have to leave memory.
     is_memory_short: bool,
 }
 
@@ -81,8 +89,8 @@ impl Sizes {
         }
     }
 
-    /// The same for a root that would otherwise have to leave memory. A sorted set then needs one more read for each lookup, but
-    /// its root shrinks to a few parts and their edits, so that many sets can be in use at once.
+    /// The sizes for a collection that would otherwise have to leave memory. Its root shrinks as far as is worthwhile, so that many
+    /// can be in use at once. A list or a stream accepts half-full leaves for that, and a sorted set one more read for each lookup.
     pub fn for_short_memory(self) -> Self {
         Sizes { is_memory_short: true, ..self }
     }
@@ -119,8 +127,24 @@ impl Sizes {
     }
 
     /// The memory of the nodes above which a collection is folded: 256 KB by default.
-    fn folded_bytes(self) -> usize {
+    pub fn folded_bytes(self) -> usize {
         FOLDED_LEAVES * self.leaf_bytes.next_power_of_two()
+    }
+
+    /// The memory of the nodes above which a collection is folded when it has to leave memory: 28 KB by default, to which a
+    /// sorted set adds [`EMPTY_SET_BYTES`].
+    fn medium_bytes(self) -> usize {
+        self.folded_bytes() / MEDIUM_SHARE
+    }
+
+    /// The most memory that the nodes of a collection without parts may take.
+    fn max_whole_bytes(self) -> usize {
+        if self.is_memory_short { self.medium_bytes() } else { self.folded_bytes() }
+    }
+
+    /// Whether a list or a stream has no parts, and needs none. O(pieces).
+    fn stays_whole(self, root: &dyn Root) -> bool {
+        !root.totals().has_parts() && resident_bytes(root) <= self.max_whole_bytes()
     }
 
     /// The most of these parts in one index page. Those of a sorted set can have long bounds.
@@ -143,10 +167,11 @@ impl Sizes {
         set.piece_count() > SORTED_ROOT_PAGES * self.children || set.bound_bytes() > self.folded_bytes()
     }
 
-    /// The leaves in the root of a sorted set that are worth an index page when memory is short.
+    /// The leaves in the root of a sorted set that are worth an index page when memory is short. Their edits move out with them.
     fn spare_leaves(self, set: &SortedSet) -> Option<Range<usize>> {
         let run = longest_run(set, 0, self.children_among(set.sorted_parts()));
-        (run.len() >= self.children.div_ceil(ROOT_PAGES).max(2)).then_some(run)
+        let min_leaves = if set.edit_bytes() > self.medium_bytes() { 0 } else { self.children.div_ceil(ROOT_PAGES) };
+        (run.len() >= min_leaves.max(2)).then_some(run)
     }
 
     /// Each write copies the edits of its part, so those at the busy end of a sliding window must stay few as well.
@@ -161,9 +186,12 @@ impl Sizes {
     fn is_convertible(self, set: &SortedSet) -> bool {
         if !set.has_parts() {
             let can_merge = set.longest_member() <= self.max_member_bytes();
-            return can_merge && set.heap_bytes() > self.folded_bytes() + EMPTY_SET_BYTES;
+            return can_merge && set.heap_bytes() > self.max_whole_bytes() + EMPTY_SET_BYTES;
         }
-        set.totals().stored_bytes() + (set.edit_bytes() as u64) < self.folded_bytes() as u64 / UNFOLDED_SHARE
+        // It returns to memory only well below the medium size, or it would be folded again whenever it has to leave.
+        // The store has each member twice, so the members' bytes and their overhead may each take half of that size.
+        let has_few_bytes = set.totals().stored_bytes() + (set.edit_bytes() as u64) < self.medium_bytes() as u64;
+        has_few_bytes && set.len() < (self.medium_bytes() + EMPTY_SET_BYTES) / 2 / SHORT_MEMBER_BYTES
     }
 }
 
@@ -231,15 +259,16 @@ fn resident_bytes(root: &dyn Root) -> usize {
     root.pieces().filter(|(_, node)| node.part().is_none()).map(|(_, node)| node.heap_bytes()).sum()
 }
 
-/// Whether it has so many pieces in memory that it is folded instead of being stored whole. O(pieces).
+/// Whether a collection that has to leave memory is folded instead of being stored as it is. O(pieces).
 pub fn is_foldable(root: &dyn Root, sizes: Sizes) -> bool {
+    let sizes = sizes.for_short_memory();
     if let Some(set) = root.sorted_set() {
         if !set.has_parts() {
             return sizes.is_convertible(set);
         }
         return set.edit_bytes() > 2 * sizes.folded_bytes() || sizes.spare_leaves(set).is_some();
     }
-    resident_bytes(root) > sizes.folded_bytes() && next_leaf(root, sizes).is_some()
+    !sizes.stays_whole(root) && next_leaf(root, sizes).is_some()
 }
 
 /// The next step for a root, or `None` if it is tidy. One that `follows_fold` of parts continues with those, down to half
@@ -248,7 +277,7 @@ pub fn next_step(root: &dyn Root, sizes: Sizes, follows_fold: bool) -> Option<St
     if let Some(set) = root.sorted_set() {
         return next_sorted_step(set, sizes);
     }
-    if !root.totals().has_parts() && resident_bytes(root) <= sizes.folded_bytes() {
+    if sizes.stays_whole(root) {
         return None;
     }
     let max_parts = ROOT_PAGES * sizes.children / if follows_fold { 2 } else { 1 };
@@ -273,9 +302,11 @@ fn next_sorted_step(set: &SortedSet, sizes: Sizes) -> Option<Step> {
     sizes.is_memory_short.then(|| sizes.spare_leaves(set)).flatten().map(Step::FoldParts)
 }
 
-/// The first run of nodes that fills a leaf, or else the largest run if the root has too many nodes.
+/// The first run of nodes that fills a leaf, or else the largest run if the root has too many nodes or memory is short.
 fn next_leaf(root: &dyn Root, sizes: Sizes) -> Option<Range<usize>> {
     let last = root.piece_count().saturating_sub(1);
+    // Many collections are only appended to. A queue unfolds its first leaf once, and then keeps its first node.
+    let keeps_first = !sizes.is_memory_short || root.totals().has_parts();
     let mut run = (0, 0..0);
     let mut largest = (0, 0..0);
     let mut total = 0;
@@ -283,7 +314,8 @@ fn next_leaf(root: &dyn Root, sizes: Sizes) -> Option<Range<usize>> {
         let bytes = node.heap_bytes();
         let count = node.count(root.kind());
         // Commands work on the nodes at the ends, unless such a node is just one huge element.
-        let is_busy = (index == 0 || index == last) && (count > 1 || bytes < sizes.folded_bytes());
+        let is_end = index == last || index == 0 && keeps_first;
+        let is_busy = is_end && (count > 1 || bytes < sizes.folded_bytes());
         if node.part().is_some() || is_busy || count == 0 {
             run = (0, index + 1..index + 1);
             continue;
@@ -301,7 +333,8 @@ fn next_leaf(root: &dyn Root, sizes: Sizes) -> Option<Range<usize>> {
             largest = run.clone();
         }
     }
-    (total > RESIDENT_LEAVES * sizes.leaf_bytes).then_some(largest.1)
+    let is_worth_a_leaf = sizes.is_memory_short && largest.0 > sizes.leaf_bytes / 2;
+    (is_worth_a_leaf || total > RESIDENT_LEAVES * sizes.leaf_bytes).then_some(largest.1)
 }
 
 /// The parts for an index page: the lowest run that fills a good share of one, or else the longest.
