@@ -170,7 +170,10 @@ impl Sizes {
     /// The leaves in the root of a sorted set that are worth an index page when memory is short. Their edits move out with them.
     fn spare_leaves(self, set: &SortedSet) -> Option<Range<usize>> {
         let run = longest_run(set, 0, self.children_among(set.sorted_parts()));
-        let min_leaves = if set.edit_bytes() > self.medium_bytes() { 0 } else { self.children.div_ceil(ROOT_PAGES) };
+        // The trees of a medium set may never have enough leaves, and yet buffer many edits.
+        let is_medium = set.totals().stored_bytes() <= 2 * self.folded_bytes() as u64;
+        let has_many_edits = set.edit_bytes() > self.medium_bytes();
+        let min_leaves = if is_medium && has_many_edits { 0 } else { self.children.div_ceil(ROOT_PAGES) };
         (run.len() >= min_leaves.max(2)).then_some(run)
     }
 
