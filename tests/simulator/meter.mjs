@@ -6,11 +6,10 @@
  * @property {number} bytesStored
  * @property {number} valuesStored the number of stored values, pages and directories
  * @property {number} deletions of values and objects
- * @property {number} reclamations the transactions that have freed space in a full Durable Object
  */
 
 /** @type {Work} */
-export const NO_WORK = { bytesRead: 0, bytesStored: 0, valuesStored: 0, deletions: 0, reclamations: 0 };
+export const NO_WORK = { bytesRead: 0, bytesStored: 0, valuesStored: 0, deletions: 0 };
 
 /** A view of `target` that reports each successful call of some methods, with its arguments and its result. */
 function observed(target, observers, properties = {}) {
@@ -54,10 +53,7 @@ export class Meter {
         }
       },
     };
-    return observed(store, observers, {
-      values: store.values && this.#watchValues(store.values),
-      reclaimer: store.reclaimer && observed(store.reclaimer, { transaction: () => total.reclamations++ }),
-    });
+    return observed(store, observers, { values: store.values && this.#watchValues(store.values) });
   }
 
   #watchValues(values) {

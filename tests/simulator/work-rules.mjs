@@ -112,23 +112,6 @@ function usualWork({ keys, bytes, calls = 1, tinyLeaves = 0 }, database) {
   };
 }
 
-/**
- * Adds the work of a request that finds SQLite full. It cannot be spread, because deletions precede their replacement and
- * must share its transaction. It may rewrite the snapshot and each page once, and delete every orphan.
- * @param {Work} usual
- * @param {Database} database
- */
-function withReclamation(usual, database) {
-  const { rewrittenBytes, values } = workToFree(residentKeyBytes(database), { ...database, hasStoredValues: false });
-  const bytes = database.memoryLimit + rewrittenBytes;
-  return {
-    bytesRead: usual.bytesRead + bytes,
-    bytesStored: usual.bytesStored + bytes,
-    valuesStored: usual.valuesStored + values,
-    deletions: Infinity,
-  };
-}
-
 /** @returns {Failure[]} */
 function excesses(subject, label, work, usual) {
   return Object.entries(UNITS)
@@ -144,10 +127,7 @@ function excesses(subject, label, work, usual) {
  * @type {Record<string, (label: string, work: Work, demand: Demand, database: Database) => Failure[]>}
  */
 export const WORK_RULES = {
-  small(label, work, demand, database) {
-    const usual = usualWork(demand, database);
-    return excesses("a small request", label, work, work.reclamations > 0 ? withReclamation(usual, database) : usual);
-  },
+  small: (label, work, demand, database) => excesses("a small request", label, work, usualWork(demand, database)),
 
   /** It may have to read any amount to learn that it does not fit. It has no use for the memory that it would free. */
   refused: (label, work, demand, database) =>

@@ -38,12 +38,6 @@ test("a small command may not read, store or move out all that is in memory", ()
   assert.equal(verdict("small", { deletions: 2048 }), "a small request deletes too many pages and values");
 });
 
-test("a small command that finds SQLite full may rewrite each page once, and delete every orphan", () => {
-  const work = { ...ALL_SEGMENTS, bytesRead: 24 * MB, bytesStored: 24 * MB, deletions: 50_000, reclamations: 1 };
-  assert.equal(verdict("small", work), "ok");
-  assert.equal(verdict("small", { ...work, valuesStored: 3 * ALL_SEGMENTS.valuesStored }), REWRITES);
-});
-
 test("a pipeline may make room for its keys, but not rewrite a page for each", () => {
   const demand = { keys: 1000, bytes: 400_000 };
   assert.equal(verdict("small", { valuesStored: 250 }), REWRITES);
@@ -99,5 +93,5 @@ test("the meter counts objects and values from its start on, and each value once
   for (const part of [0, 1]) store.values.put(1, part, new Uint8Array(1000));
   store.values.get(1, 0);
   store.values.delete(1);
-  assert.deepEqual(workSoFar(), { bytesRead: 1130, bytesStored: 2020, valuesStored: 1, deletions: 2, reclamations: 0 });
+  assert.deepEqual(workSoFar(), { bytesRead: 1130, bytesStored: 2020, valuesStored: 1, deletions: 2 });
 });
