@@ -52,6 +52,15 @@ fn index_at(list: &List, end: End) -> usize {
     if end == End::Front { 0 } else { list.len() - 1 }
 }
 
+/// Fails if `count` more elements would exceed [`MAX_LENGTH`].
+#[inline(always)]
+fn check_growth(list: &List, count: usize) -> Result<(), Fault> {
+    if list.has_parts() && list.len() as u64 + count as u64 > MAX_LENGTH {
+        return Err(Fault::Text("ERR the list would exceed 2147483647 elements"));
+    }
+    Ok(())
+}
+
 /// Adds elements at an end, and returns the new length. A missing list is created if `creates`, and otherwise gives `None`.
 #[inline(always)]
 pub fn push<'e>(
@@ -65,9 +74,7 @@ pub fn push<'e>(
     let list = if creates { Some(keys.list_or_new(key)?) } else { keys.list_mut(key)? };
     let Some(list) = list else { return Ok(None) };
     let count = elements.len();
-    if list.has_parts() && list.len() as u64 + count as u64 > MAX_LENGTH {
-        return Err(Fault::Text("ERR the list would exceed 2147483647 elements"));
-    }
+    check_growth(list, count)?;
     list.make_room(elements.clone().map(<[u8]>::len).sum(), count, fill);
     for element in elements {
         list.push(end, element, fill);
@@ -190,10 +197,12 @@ pub struct Put<'k> {
 }
 
 impl<'k> Put<'k> {
-    /// Fails if the key has another type.
+    /// Fails if the key has another type, or its list is full.
     #[inline(always)]
     pub fn prepare(keys: &mut Keys, key: &'k [u8], end: End) -> Result<Self, Fault> {
-        keys.list_mut(key)?;
+        if let Some(list) = keys.list_mut(key)? {
+            check_growth(list, 1)?;
+        }
         Ok(Put { key, end })
     }
 
