@@ -172,7 +172,9 @@ impl Engine {
         }
         // Its buffer and its contents need not be adjacent, and each takes at most a third.
         let third = lacked / 3 + margin;
-        self.provide_for_values(Need::default().piece(lacked).piece(margin), Eviction::NONE)
+        // The step's own allocations can land in the cleared piece, so each further attempt clears a larger one.
+        let whole = lacked.saturating_add(margin - RESERVE);
+        self.provide_for_values(Need::default().piece(whole).piece(RESERVE), Eviction::NONE)
             || self.provide_for_values(Need::default().piece(third).piece(third).piece(third), Eviction::NONE)
     }
 

@@ -77,6 +77,19 @@ test("exports make room for huge elements in a full memory", (t) => {
   assert.deepEqual(copy.zrange("zset", 0, -1), model.zrange("zset", 0, -1));
 });
 
+test("an export reads a huge element wherever the holes in memory are", (t) => {
+  const commands = hugeElementCommands();
+  for (const step of [-2, -1, 1, 2]) {
+    const { db } = wake(t, { memoryLimit: 8 * MB + step * (64 << 10) });
+    for (const command of commands) db.call(...command);
+    for (const key of ["list", "stream"]) {
+      range(300).forEach((at) => db.strlen(`key:${at}`));
+      const [cursor] = dumpPart(db, key, 0);
+      assert.ok(dumpPart(db, key, cursor)[1].length > 0);
+    }
+  }
+});
+
 for (const state of Object.keys(STATES)) {
   test(`an export has the elements of collections with ${state} roots`, (t) => {
     const { db, digest } = withParts(t, state);
