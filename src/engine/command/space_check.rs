@@ -9,7 +9,7 @@
 use super::may_write::visit_request;
 use super::table::Command;
 use crate::commands::spec::{Spec, flags, marks};
-use crate::engine::residency::KeyUse;
+use crate::engine::residency::{KeyUse, MIN_RESERVE};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Entry, SEGMENTS};
 use crate::persist::measure_snapshot;
@@ -18,9 +18,6 @@ use crate::resp::{Args, Fault};
 
 /// Data is added only while this much is free. The rest is for the log of other writes, such as deletions.
 const RESERVE: u64 = 64 << 10;
-
-/// Every write needs two of SQLite's pages beyond its own size, because the shortest row may take as many.
-const MIN_RESERVE: u64 = 8 << 10;
 
 /// Deleting paged keys first adds amendments to their tables: up to this fraction of their size, and about this many bytes.
 const AMENDMENT_SHARE: u64 = 32;
@@ -158,19 +155,6 @@ impl Engine {
         self.has_space(growth, bytes).then_some(()).ok_or(Fault::STORAGE_FULL)
     }
 
-    /// Whether the log still fits beside the parts that a step has just written, with a record of `bytes`. If a copy shares
-    /// the parts that the step replaces, no rewrite could get that space back.
-    pub(in crate::engine) fn has_space_after_step(&self, bytes: usize) -> bool {
-        let is_checked = self.space_check.is_on && self.keyspace.stored.may_share_parts();
-        !is_checked || self.is_free(bytes as u64 + MIN_RESERVE)
-    }
-
-    /// Whether the store can take `bytes` after the writes that are waiting, without freeing any space.
-    fn is_free(&self, bytes: u64) -> bool {
-        let waiting = self.persist.log.waiting_bytes() as u64;
-        self.keyspace.stored.disk().is_none_or(|disk| disk.store.has_space(waiting + bytes))
-    }
-
     /// Adds the removals of one command.
     fn add_root_growth(&mut self, roots: &mut RootGrowth, db: usize, spec: &Spec, args: Args) {
         if !self.keyspace.stored.may_share_parts() || spec.is_marked(marks::IGNORES_VALUES) {
@@ -189,7 +173,7 @@ impl Engine {
             _ = self.load_for_key(db, key, KeyUse::Lookup);
             let Some(entry) = self.keyspace.find(db, key).filter(|entry| entry.value().has_parts()) else { return };
             roots.bytes += entry.stored_bytes().min(max_bytes);
-            if roots.is_lasting || self.is_free(roots.bytes + RESERVE) || !self.has_shared_parts() {
+            if roots.is_lasting || self.has_free_space(roots.bytes + RESERVE) || !self.has_shared_parts() {
                 return;
             }
             // Loading the other chunks may have moved the key out.

@@ -12,7 +12,7 @@
 //! | The steps of loading | [`on_demand`] for chunks, [`key_loading`] for pages, [`value_loading`] for values |
 //! | Moving data out | [`offload`] for values, [`paging`] for keys, [`folding`] for parts. [`oversized`] values stay, as does the working set of `memory` |
 //! | Finding memory | [`shortage`], which unloads before it has `memory` evict or compact |
-//! | Limits of the store | [`storage_eviction`], [`full_store`] |
+//! | Limits of the store | [`storage_eviction`], [`full_store`], [`store_space`] |
 //! | Upkeep | [`stored_values`], [`page_upkeep`], [`value_sweep`] |
 //!
 //! `memory` lies below this module, and `command` above it. `tests/layers.rs` holds both boundaries.
@@ -31,6 +31,7 @@ mod paging;
 mod shortage;
 mod state;
 mod storage_eviction;
+mod store_space;
 mod stored_values;
 mod value_loading;
 mod value_sweep;
@@ -42,4 +43,5 @@ pub(super) use oversized::refusal;
 pub(super) use paging::TAG_FULL;
 pub(super) use shortage::Eviction;
 pub use state::Residency;
+pub(super) use store_space::MIN_RESERVE;
 pub(super) use stored_values::delete_released;
