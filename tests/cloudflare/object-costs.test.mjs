@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { afterEach, beforeEach, test } from "node:test";
 import { transform } from "esbuild";
 import { runsAllCases } from "../memory/support/selection.mjs";
 import { parseExamples } from "../packaging/doc-examples.mjs";
@@ -75,12 +75,18 @@ const { examples } = parseExamples(readFileSync("docs/getting-started.md", "utf8
 const { code } = await transform(examples.find((example) => example.code.includes("class Cache")).code, {
   loader: "ts",
 });
-const worker = startWorker(await bundleWorker(code.replace("export default app;", INSTRUMENTS)), {
-  durableObjects: { CACHE: "Measured" },
-  compatibilityFlags: ["experimental"],
-  production: { except: { memory: "a restarted object's engine and the test's requests share the isolate" } },
+const bundle = await bundleWorker(code.replace("export default app;", INSTRUMENTS));
+
+// Each test has its own isolate. An earlier test's engine would lower the memory target until it is garbage-collected.
+let worker;
+beforeEach(() => {
+  worker = startWorker(bundle, {
+    durableObjects: { CACHE: "Measured" },
+    compatibilityFlags: ["experimental"],
+    production: { except: { memory: "a restarted object's engine and the test's requests share the isolate" } },
+  });
 });
-after(() => worker.dispose());
+afterEach(() => worker.dispose());
 
 async function act(...action) {
   const response = await worker.dispatchFetch("http://worker/test", { method: "POST", body: JSON.stringify(action) });
@@ -136,7 +142,6 @@ const ORDERS = { "one after another": [["a"], ["b"], ["c"]], ...(runsAllCases &&
 
 for (const [order, groups] of Object.entries(ORDERS)) {
   test(`hashes that grow ${order} until they are refused block no other key`, async () => {
-    await pipeline("app", [["FLUSHALL"]]);
     for (const batch of range(60))
       await call("app", "RPUSH", "jobs", ...range(BATCH).map((at) => text(batch * BATCH + at, 100)));
     const sizes = [];
@@ -165,7 +170,6 @@ test("no pipeline of sessions writes more rows than it has keys, and expired one
 
   await act("restart", "sessions");
   await act("configure", "sessions", { skippedMs: 3_600_000 });
-  t.after(() => act("configure", "sessions", { skippedMs: 0 }));
   const [keys, rowsRead] = (await act("countKeys", "sessions")).replies;
   t.diagnostic(`${keys} keys after ${rowsRead} rows`);
   assert.ok(keys > 0 && rowsRead > 0 && rowsRead < 2 * BATCH);
@@ -196,11 +200,10 @@ test("a default object that is deployed again with less memory and maxstorage ke
 });
 
 for (const removal of ["expire", "are deleted"]) {
-  test(`a full SQLite refuses writes without a restart, until a tenth of the sessions ${removal}`, async (t) => {
+  test(`a full SQLite refuses writes without a restart, until a tenth of the sessions ${removal}`, async () => {
     const name = `full until they ${removal}`;
     const startsOf = async () => (await act("starts", name)).replies[0];
     await act("configure", name, { sqlitePages: (12 * MB) / 4_096 });
-    t.after(() => act("configure", name, { sqlitePages: 0, skippedMs: 0 }));
     // Such values take far less space in a snapshot than in a page.
     const set = (at) => ["SET", keyOf(at), `${at}:`.repeat(60), "EX", at % 10 === 0 ? 600 : 86_400];
     const stored = [];
