@@ -58,8 +58,6 @@ pub(in crate::engine) struct SpaceCheck {
     /// At the last check, the reserve was neither free nor evictable. Merging keys into pages would use it up.
     pub is_short: bool,
     measured: Option<Measurement>,
-    /// Keys shared parts at the last check.
-    had_shared_parts: bool,
     /// The orphaned bytes that a copy may still have. Only a sweep can tell.
     doubtful_orphans: u64,
 }
@@ -157,7 +155,13 @@ impl Engine {
 
     /// Adds the removals of one command.
     fn add_root_growth(&mut self, roots: &mut RootGrowth, db: usize, spec: &Spec, args: Args) {
-        if !self.keyspace.stored.may_share_parts() || spec.is_marked(marks::IGNORES_VALUES) {
+        if !self.keyspace.stored.may_share_parts() {
+            return;
+        }
+        if spec.is_marked(marks::DELETES_KEYS) {
+            return self.search_before_deletion(db, spec, args);
+        }
+        if spec.is_marked(marks::IGNORES_VALUES) {
             return;
         }
         let max_bytes = if spec.is_marked(marks::BUFFERS_REMOVALS) {
@@ -183,19 +187,33 @@ impl Engine {
         });
     }
 
-    /// Whether any keys share parts. The orphans so far are doubtful if they do, or did at the last call.
+    /// Searches for shared parts before a nearly full store deletes a collection. Afterwards, only a sweep could tell whether
+    /// that has freed any space.
+    fn search_before_deletion(&mut self, db: usize, spec: &Spec, args: Args) {
+        let mut bytes = 0;
+        spec.visit_keys(args, &mut |index, _| {
+            // The command reports a failure when it loads the key again.
+            _ = self.load_for_key(db, args.at(index), KeyUse::Lookup);
+            let entry = self.keyspace.find(db, args.at(index));
+            bytes += entry.filter(|entry| entry.value().has_parts()).map_or(0, Entry::stored_bytes);
+        });
+        if bytes > 0 && !self.has_free_space(bytes + RESERVE) {
+            self.has_shared_parts();
+        }
+    }
+
+    /// Whether any keys share parts. The orphans so far are doubtful, unless an earlier search has found none.
     fn has_shared_parts(&mut self) -> bool {
-        let has_shared_parts = self.keyspace.stored.may_share_parts()
-            && self.load_all_chunks().is_ok()
-            && self.keyspace.has_shared_parts(SWEEP_READER);
+        let may_share_parts = self.keyspace.stored.may_share_parts();
+        let has_shared_parts =
+            may_share_parts && self.load_all_chunks().is_ok() && self.keyspace.has_shared_parts(SWEEP_READER);
         let orphaned = self.keyspace.stored.orphaned_bytes();
         let check = &mut self.space_check;
-        if has_shared_parts || check.had_shared_parts {
+        if may_share_parts {
             check.doubtful_orphans = orphaned;
         } else if orphaned < check.doubtful_orphans {
             check.doubtful_orphans = 0;
         }
-        check.had_shared_parts = has_shared_parts;
         has_shared_parts
     }
 

@@ -7,7 +7,7 @@ import { SqliteDisk } from "../../simulator/sqlite-disk.mjs";
 import { MB, range, text } from "./place.mjs";
 import { addJobs, idOf, job, QUEUES } from "./queues.mjs";
 
-const test = sampledTest(/^(?:LPOP|XDEL|ZPOPMIN) /);
+const test = sampledTest(/^(?:LPOP|XDEL|ZPOPMIN|deleting) /);
 
 const JOBS = 400;
 const KEYS = range(6).map((index) => `jobs:${index}`);
@@ -109,3 +109,29 @@ for (const [name, [type, count, commandOf]] of Object.entries(REMOVALS)) {
     await checkLengths();
   });
 }
+
+/** A full object that has just woken up, so it does not know which of its lists have copies. */
+async function wakeFullObject(t, copiedKeys) {
+  const object = new CheckedObject(t);
+  await object.open();
+  for (const key of KEYS) await object.run((db) => addJobs(db, "list", key, JOBS));
+  for (const key of copiedKeys) await object.run((db) => db.call("COPY", key, `copy:${key}`));
+  await object.fillUp();
+  await object.open();
+  return object;
+}
+
+for (const wakesAgain of [false, true]) {
+  test(`deleting a copy makes no room for a write${wakesAgain ? " after a wake-up" : ""}`, async (t) => {
+    const object = await wakeFullObject(t, KEYS.slice(0, 1));
+    await object.disk.event(object.simulation, () => object.db.call("DEL", `copy:${KEYS[0]}`));
+    if (wakesAgain) await object.open();
+    assert.equal(await object.accepts("SET", "large", text(0, MB / 4)), false);
+  });
+}
+
+test("deleting a list without a copy makes room for the next write", async (t) => {
+  const object = await wakeFullObject(t, []);
+  await object.disk.event(object.simulation, () => object.db.call("DEL", KEYS[0]));
+  assert.equal(await object.accepts("SET", "large", text(0, MB / 4)), true);
+});
