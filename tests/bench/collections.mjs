@@ -18,8 +18,8 @@ const WORKER = {
   production: { except: { memory: "its garbage collections would add to the CPU times" } },
 };
 
-/** These include both sides of about 30 KB and of 256 KB, where the way of storing a collection changes. */
-const SIZES = "1,4,16,26,40,100,240,300,1000,10000,100000";
+/** These include both sides of about 10 KB and of 256 KB, where the way of storing a collection changes. */
+const SIZES = "1,4,8,16,40,100,240,300,1000,10000,100000";
 
 /** @param {{ against?: string }} options */
 export async function run({ against }) {

@@ -27,6 +27,9 @@ const FIRST_SEED = Number(process.env.CACHELET_FIRST_SEED ?? 1);
 const STEPS = 600;
 const KINDS = Object.keys(UNLOADS);
 
+/** With such parts, the collections of a run are stored whole. maxstorage/parts-commands.test.mjs runs them in parts. */
+const PART_BYTES = 64 << 10;
+
 /** With these limits, small collections have the encodings of large ones. */
 const SMALL_LIMITS = {
   "hash-max-listpack-entries": 2,
@@ -77,7 +80,9 @@ class Run {
   }
 
   unload(percent = this.unloadPercent) {
-    if (this.random.percent(percent)) this.pair.unload(this.random.pick(this.kinds));
+    if (!this.random.percent(percent)) return;
+    this.pair.place.db.call("DEBUG", "PART-SIZE", PART_BYTES);
+    this.pair.unload(this.random.pick(this.kinds));
   }
 
   async #command() {

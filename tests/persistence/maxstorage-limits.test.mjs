@@ -5,12 +5,15 @@ import { MB, Place, range, text } from "./maxstorage/place.mjs";
 
 const KEYS = 500;
 
-/** 10 MB of strings and lists, which were each changed twice, in a store that was written with much more memory. */
+/** 10 MB of strings and hashes, which were each changed twice, in a store that was written with much more memory. */
 function oversized(options, config) {
   const place = new Place(options);
   const db = place.wake({ memoryLimit: 64 * MB, config: { maxstorage: 0, ...config } });
   for (const round of range(3))
-    for (const at of range(KEYS)) db.call(at % 2 ? "APPEND" : "RPUSH", `key:${at}`, text(at + round, 7000));
+    for (const at of range(KEYS)) {
+      if (at % 2) db.call("APPEND", `key:${at}`, text(at + round, 7000));
+      else db.call("HSET", `key:${at}`, round, text(at + round, 7000));
+    }
   // With maxstorage, the log now refers to the IDs of values that are gone.
   for (const at of range(50)) db.set("gone", text(at));
   db.del("gone");
@@ -22,7 +25,7 @@ function oversized(options, config) {
 function assertWhole(place) {
   assert.equal(place.db.dbsize(), KEYS);
   for (const at of range(KEYS)) {
-    const value = at % 2 ? place.db.get(`key:${at}`) : place.db.lrange(`key:${at}`, 0, -1).join("");
+    const value = at % 2 ? place.db.get(`key:${at}`) : place.db.call("HMGET", `key:${at}`, 0, 1, 2).join("");
     assert.ok(
       value ===
         range(3)

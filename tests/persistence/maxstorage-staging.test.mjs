@@ -30,7 +30,7 @@ function randomWrite(chance, step) {
     ["INCR", `counter:${chance.below(50)}`],
     ["RPUSH", "ids", chance.below(KEYS)],
   ];
-  if (step % 500 === 250) return ["SORT", "ids", "GET", "session:*", "LIMIT", 0, 20, "STORE", `sorted:${step}`];
+  if (step % 500 === 250) return ["SORT", "ids", "GET", "session:*", "LIMIT", 0, 10, "STORE", `sorted:${step}`];
   if (step === 1_000) return ["SWAPDB", 1, 2];
   return writes[chance.below(writes.length)];
 }

@@ -38,13 +38,13 @@ function checkNoLeak(place) {
 const formatOf = ({ objects }) =>
   Math.max(...[...objects].filter(([name]) => /^(manifest|log)/.test(name)).map(([, bytes]) => bytes[13]));
 
-/** Commands that build a value of about 20 KB of each type, which is stored whole. */
+/** Commands that build a value of each type, which is stored whole: 6 KB if it could have parts, and otherwise 20 KB. */
 const BUILDERS = {
   hash: (key, n) => ["HSET", key, ...range(100).flatMap((at) => [`f${at}`, text(n + at, 200)])],
-  list: (key, n) => ["RPUSH", key, ...range(100).map((at) => text(n + at, 200))],
+  list: (key, n) => ["RPUSH", key, ...range(30).map((at) => text(n + at, 200))],
   set: (key, n) => ["SADD", key, ...range(100).map((at) => text(n + at, 200))],
-  zset: (key, n) => ["ZADD", key, ...range(100).flatMap((at) => [at, text(n + at, 200)])],
-  stream: (key, n) => ["XADD", key, "1-1", ...range(100).flatMap((at) => [`f${at}`, text(n + at, 200)])],
+  zset: (key, n) => ["ZADD", key, ...range(30).flatMap((at) => [at, text(n + at, 200)])],
+  stream: (key, n) => ["XADD", key, "1-1", ...range(30).flatMap((at) => [`f${at}`, text(n + at, 200)])],
   json: (key, n) => ["JSON.SET", key, "$", JSON.stringify(range(100).map((at) => text(n + at, 200)))],
 };
 
@@ -68,7 +68,7 @@ for (const loadOnDemand of [true, false]) {
     for (const [type, key, n] of keys) both(...BUILDERS[type](key, n));
     const writes = {
       hash: (key) => ["HINCRBY", key, "count", 1],
-      list: (key) => ["LMOVE", key, "list:0", "LEFT", "RIGHT"],
+      list: (key) => ["LMOVE", key, `list:${key.at(-1)}`, "LEFT", "RIGHT"],
       set: (key) => ["SUNIONSTORE", `${key}:copy`, key],
       zset: (key) => ["ZPOPMIN", key],
       stream: (key) => ["XADD", key, "2-*", "a", "b"],

@@ -15,7 +15,7 @@
 //!
 //! The engine loads a command's values before it runs (`cache.rs`), so handlers see ordinary values. `residents.rs` finds
 //! the values to move out, and `reclaim.rs` deletes those that nothing refers to any more. `staging.rs` stores values before
-//! the database has opened. A list, a stream or a sorted set above about 30 KB is stored in parts instead (`parts.rs`), and only
+//! the database has opened. A list, a stream or a sorted set above about 10 KB is stored in parts instead (`parts.rs`), and only
 //! its root moves as above.
 
 mod cache;

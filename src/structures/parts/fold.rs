@@ -13,9 +13,9 @@ use std::ops::Range;
 /// A collection is folded once its nodes would fill this many leaves.
 const FOLDED_LEAVES: usize = 16;
 
-/// One that has to leave memory is folded from this fraction of that size on. Stored whole, a larger one would cost more than
-/// 3.5 rows for each write, because reading it brings the next checkpoint closer.
-const MEDIUM_SHARE: usize = 9;
+/// One that has to leave memory is folded from this fraction of that size on, which is half a leaf. A write to one that is stored
+/// whole costs time in proportion to its size.
+const MEDIUM_SHARE: usize = 2 * FOLDED_LEAVES;
 
 /// A root that has parts keeps the nodes of up to this many leaves, so that nearby writes share their rewrite.
 const RESIDENT_LEAVES: usize = 4;
@@ -131,7 +131,7 @@ impl Sizes {
         FOLDED_LEAVES * self.leaf_bytes.next_power_of_two()
     }
 
-    /// The memory of the nodes above which a collection is folded when it has to leave memory: 28 KB by default, to which a
+    /// The memory of the nodes above which a collection is folded when it has to leave memory: 8 KB by default, to which a
     /// sorted set adds [`EMPTY_SET_BYTES`].
     fn medium_bytes(self) -> usize {
         self.folded_bytes() / MEDIUM_SHARE

@@ -17,7 +17,7 @@ const MAX_RATIO = 4;
 const MAX_ROWS = { folded: 2, whole: 3.5 };
 
 /** From this size on, collections are folded, and the roots of {@link DATA_BYTES} fit in memory. */
-const FOLDED_KB = 40;
+const FOLDED_KB = 16;
 
 async function fill({ call }, target, length) {
   const total = target.collections * length;

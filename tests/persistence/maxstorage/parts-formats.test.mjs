@@ -123,9 +123,9 @@ for (const type of TYPES) {
     assert.equal(formats[1], formats[0]);
   });
 
-  test(`a ${type} of 20 KB is stored whole`, () => {
+  test(`a ${type} of 7 KB is stored whole`, () => {
     const place = new Place();
-    addJobs(place.wake(), type, "jobs", 20);
+    addJobs(place.wake(), type, "jobs", 7);
     place.db.call("DEBUG", "UNLOAD-VALUES");
     sweep(place);
     assert.equal(place.info("stored_parts_writes"), 0);

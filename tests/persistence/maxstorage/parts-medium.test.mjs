@@ -1,4 +1,4 @@
-// Collections of about 30 to 256 KB, which stay whole in memory and are folded when they have to leave it.
+// Collections of about 10 to 256 KB, which stay whole in memory and are folded when they have to leave it.
 // The `collections` benchmark covers all sizes, and CPU time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,7 +14,7 @@ const MAX_BYTES_READ = { list: 1024, stream: 1024, zset: 2 * LEAF_BYTES };
 const partWrites = (place) => place.info("stored_parts_writes");
 
 for (const type of TYPES) {
-  for (const kilobytes of [40, 200]) {
+  for (const kilobytes of [20, 40, 200]) {
     test(`a write to ${type}s of ${kilobytes} KB in turn, which exceed the memory, takes at most two rows`, (t) => {
       const count = 6400 / kilobytes;
       const histories = new Histories(t, { type, count });
