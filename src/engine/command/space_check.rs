@@ -9,15 +9,12 @@
 use super::may_write::visit_request;
 use super::table::Command;
 use crate::commands::spec::{Spec, flags, marks};
-use crate::engine::residency::{KeyUse, MIN_RESERVE};
+use crate::engine::residency::{KeyUse, MIN_RESERVE, RESERVE};
 use crate::engine::{Engine, SessionId};
 use crate::keyspace::{Entry, SEGMENTS};
 use crate::persist::measure_snapshot;
 use crate::rdb::SWEEP_READER;
 use crate::resp::{Args, Fault};
-
-/// Data is added only while this much is free. The rest is for the log of other writes, such as deletions.
-const RESERVE: u64 = 64 << 10;
 
 /// Deleting paged keys first adds amendments to their tables: up to this fraction of their size, and about this many bytes.
 const AMENDMENT_SHARE: u64 = 32;
@@ -76,6 +73,13 @@ struct RootGrowth {
 struct Measurement {
     snapshot: u64,
     resident: u64,
+}
+
+impl SpaceCheck {
+    /// Discards the measurement of the snapshot. It drifts when data changes its form but takes as much memory as before.
+    pub fn forget_snapshot_size(&mut self) {
+        self.measured = None;
+    }
 }
 
 impl RootGrowth {

@@ -89,9 +89,18 @@ impl Engine {
         Some(has_shrunk)
     }
 
-    /// Merges the edits of the sorted set that has the most, as far as the store has room. Returns whether it has merged any.
-    pub(super) fn merge_for_storage(&mut self) -> bool {
+    /// Merges the edits of up to `max_sets` sorted sets, as far as the store has room. Returns whether it has merged any.
+    pub(super) fn merge_for_storage(&mut self, max_sets: usize) -> bool {
         let has_copies = self.keyspace.has_shared_parts(SWEEP_READER);
+        let mut merged = 0;
+        while merged < max_sets && self.merge_most_edited(has_copies) {
+            merged += 1;
+        }
+        merged > 0
+    }
+
+    /// Merges the edits of the sorted set that has the most. Returns whether that has removed any.
+    fn merge_most_edited(&mut self, has_copies: bool) -> bool {
         let space = &self.keyspace;
         let edit_bytes = |entry: &Entry| entry.root().and_then(Root::sorted_set).map_or(0, SortedSet::edit_bytes);
         // A copy keeps the old leaves, so the new ones would take the space of the snapshot.
@@ -152,6 +161,7 @@ impl Engine {
         let space = &self.keyspace;
         let (root, store) =
             space.find(db, key).and_then(Entry::root).zip(space.stored.part_store()).ok_or(StoredError::Corrupt)?;
+        let reserve = self.reserve_for_step(&step);
         let mut flusher = space.stored.flusher(store);
         let prepared = step.prepare(root, &mut flusher).map_err(StoredError::from).and_then(|splice| {
             let record = splice.encode(root, SPLICE);
@@ -159,7 +169,7 @@ impl Engine {
             Ok((record.ok_or(StoredError::NoMemory(splice.max_size()))?, splice))
         });
         let prepared = prepared.and_then(|(record, splice)| {
-            let fits = self.has_space_after_step(key.len() + record.len());
+            let fits = reserve.is_none_or(|reserve| self.has_free_space((key.len() + record.len()) as u64 + reserve));
             fits.then_some((record, splice)).ok_or_else(|| StoredError::Store("storage is full".into()))
         });
         self.keyspace.stored.end_writing(&flusher, prepared.is_ok());

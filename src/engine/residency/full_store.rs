@@ -24,6 +24,9 @@ const MIN_GAIN_SHARE: u64 = 9;
 /// The space beside a new snapshot in which the next edits of a sorted set can be merged.
 const MERGE_ROOM: u64 = 128 << 10;
 
+/// Each round of merges covers this many times as many sorted sets as the last, because it measures and sweeps all data.
+const MERGE_GROWTH: usize = 4;
+
 /// The space to free after a write of `bytes` was refused.
 fn goal(bytes: u64, ledger: Ledger) -> u64 {
     bytes + ledger.live / HEADROOM_SHARE
@@ -64,9 +67,11 @@ impl Engine {
             self.keyspace.delete_released_now();
             wanted = wanted.saturating_sub(dead_bytes);
         }
-        while self.keyspace.stored.may_have_parts() && !self.has_space_for_snapshot() && self.merge_for_storage() {
+        let mut sets = 1;
+        while self.keyspace.stored.may_have_parts() && !self.has_space_for_snapshot() && self.merge_for_storage(sets) {
             // Only a sweep can tell that no copy shares the replaced parts.
             self.start_over();
+            sets = sets.saturating_mul(MERGE_GROWTH);
         }
     }
 
@@ -74,6 +79,7 @@ impl Engine {
     fn start_over(&mut self) {
         self.replication.with_position(&mut self.persist, |persist| persist.rewrite_in_place(&mut self.keyspace));
         self.residency.retry_store();
+        self.space_check.forget_snapshot_size();
         self.finish();
     }
 

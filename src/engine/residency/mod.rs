@@ -43,5 +43,5 @@ pub(super) use oversized::refusal;
 pub(super) use paging::TAG_FULL;
 pub(super) use shortage::Eviction;
 pub use state::Residency;
-pub(super) use store_space::MIN_RESERVE;
+pub(super) use store_space::{MIN_RESERVE, RESERVE};
 pub(super) use stored_values::delete_released;

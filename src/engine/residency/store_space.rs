@@ -1,16 +1,25 @@
 //! Asks a store of limited size what it can still take. Nothing here loads data or frees space.
 
 use crate::engine::Engine;
+use crate::structures::parts::Step;
+
+/// Data is added only while this much is free. The rest is for the log of other writes, such as deletions.
+pub(in crate::engine) const RESERVE: u64 = 64 << 10;
 
 /// Every write needs two of SQLite's pages beyond its own size, because the shortest row may take as many.
 pub(in crate::engine) const MIN_RESERVE: u64 = 8 << 10;
 
 impl Engine {
-    /// Whether the log still fits beside the parts that a step has just written, with a record of `bytes`. If a copy shares
-    /// the parts that the step replaces, no rewrite could get that space back.
-    pub(super) fn has_space_after_step(&self, bytes: usize) -> bool {
-        let is_checked = self.space_check.is_on && self.keyspace.stored.may_share_parts();
-        !is_checked || self.has_free_space(bytes as u64 + MIN_RESERVE)
+    /// The space that a step must leave free, if no rewrite could get back what it takes. Parts can take more space than the
+    /// elements did in a snapshot, and a copy may share the parts that a step replaces.
+    pub(super) fn reserve_for_step(&self, step: &Step) -> Option<u64> {
+        if !self.space_check.is_on {
+            return None;
+        }
+        if matches!(step, Step::FoldNodes(_) | Step::FoldSet) {
+            return Some(RESERVE);
+        }
+        self.keyspace.stored.may_share_parts().then_some(MIN_RESERVE)
     }
 
     /// Whether the store can take `bytes` after the writes that are waiting, without freeing any space.

@@ -4,10 +4,10 @@ import { isolate } from "../../../dist/storage/internal/space-limit.js";
 import { sampledTest } from "../../memory/support/selection.mjs";
 import { Simulation } from "../../memory/support/simulation.mjs";
 import { SqliteDisk } from "../../simulator/sqlite-disk.mjs";
-import { MB, range, text } from "./place.mjs";
+import { DEBUG, MB, range, text } from "./place.mjs";
 import { addJobs, idOf, job, QUEUES } from "./queues.mjs";
 
-const test = sampledTest(/^(?:LPOP|XDEL|ZPOPMIN|deleting) /);
+const test = sampledTest(/^(?:LPOP|XDEL|ZPOPMIN|deleting|compacting|folding) /);
 
 const JOBS = 400;
 const KEYS = range(6).map((index) => `jobs:${index}`);
@@ -40,7 +40,7 @@ class CheckedObject {
   async open() {
     this.db?.instance.close();
     this.disk.restart();
-    const config = { maxstorage: "500mb", "maxmemory-policy": "noeviction", appendfsync: "always" };
+    const config = { ...DEBUG, maxstorage: "500mb", "maxmemory-policy": "noeviction", appendfsync: "always" };
     const options = { storage: this.disk.storage, memoryLimit: 32 * MB, loadOnDemand: true, config };
     this.db = await this.simulation.open(options);
   }
@@ -64,7 +64,8 @@ class CheckedObject {
   /** Limits SQLite, hands that limit over as a restart does, and then takes the free space. */
   async fillUp() {
     await this.run((db) => db.call("SAVE"));
-    this.disk.limitTo(this.disk.usedBytes + MB / 2);
+    this.limit = this.disk.usedBytes + MB / 2;
+    this.disk.limitTo(this.limit);
     isolate.limit = { fits: this.disk.usedBytes, exceeds: Infinity };
     await this.open();
     for (let index = 0; await this.accepts("SET", `filler:${index}`, text(index));) index++;
@@ -134,4 +135,40 @@ test("deleting a list without a copy makes room for the next write", async (t) =
   const object = await wakeFullObject(t, []);
   await object.disk.event(object.simulation, () => object.db.call("DEL", KEYS[0]));
   assert.equal(await object.accepts("SET", "large", text(0, MB / 4)), true);
+});
+
+test("compacting a full SQLite takes few rounds, however many sorted sets have edits", async (t) => {
+  const object = new CheckedObject(t);
+  await object.open();
+  const keys = range(150).map((index) => `board:${index}`);
+  for (const key of keys) await object.run((db) => addJobs(db, "zset", key, 30));
+  await object.run((db) => db.call("DEBUG", "UNLOAD-VALUES"));
+  await object.fillUp();
+  let maxRefusals = 0;
+  for (const index of range(3)) {
+    for (const key of keys) {
+      // Each round asks SQLite whether the snapshot would fit.
+      const { refusals } = object.disk;
+      assert.ok(await object.accepts("ZREM", key, job(index)));
+      maxRefusals = Math.max(maxRefusals, object.disk.refusals - refusals);
+    }
+  }
+  assert.ok(maxRefusals > 0 && maxRefusals < keys.length / 4, `${maxRefusals} refusals`);
+  await object.open();
+  for (const key of keys) assert.equal(object.db.call("ZCARD", key), 27);
+});
+
+test("folding sorted sets, which stores each member twice, leaves the reserve of a full SQLite", async (t) => {
+  const object = new CheckedObject(t);
+  await object.open();
+  const keys = range(40).map((index) => `board:${index}`);
+  // Each takes about 2 KB in a snapshot.
+  const members = range(300).flatMap((index) => [index, `p${index}`]);
+  for (const key of keys) await object.run((db) => db.call("ZADD", key, ...members));
+  await object.fillUp();
+  assert.ok(await object.accepts("DEL", "filler:0", "filler:1", "filler:2"));
+  await object.run((db) => db.call("DEBUG", "UNLOAD-VALUES"));
+  assert.match(object.db.call("INFO", "all"), /^stored_parts_writes:[1-9]/m);
+  const freeBytes = object.limit - object.disk.usedBytes;
+  assert.ok(freeBytes >= 32 << 10, `${freeBytes} bytes are free`);
 });
