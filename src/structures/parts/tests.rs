@@ -29,6 +29,7 @@ struct Fixture {
     blobs: Rc<Memory>,
     store: PartStore,
     last_id: u64,
+    sizes: Sizes,
 }
 
 /// Cached parts refer to the store that caches them, which Valgrind would report as a leak.
@@ -41,7 +42,7 @@ impl Drop for Fixture {
 impl Fixture {
     fn new() -> Self {
         let blobs = Rc::new(Memory::default());
-        Fixture { store: PartStore::new(blobs.clone()).unwrap(), blobs, last_id: 0 }
+        Fixture { store: PartStore::new(blobs.clone()).unwrap(), blobs, last_id: 0, sizes: Sizes::of_leaf(48) }
     }
 
     /// Applies a splice to a root, and its record to the root of a replay.
@@ -57,9 +58,9 @@ impl Fixture {
 
     fn tidy(&mut self, root: &mut dyn Root, replay: &mut dyn Root) {
         let mut follows_fold = false;
-        while let Some(step) = next_step(root, Sizes::of_leaf(48), follows_fold) {
+        while let Some(step) = next_step(root, self.sizes, follows_fold) {
             follows_fold = matches!(step, Step::FoldParts(_));
-            let mut flusher = sorted::Flusher::new(&self.store, Sizes::of_leaf(48), self.last_id + 1);
+            let mut flusher = sorted::Flusher::new(&self.store, self.sizes, self.last_id + 1);
             let splice = step.prepare(root, &mut flusher).unwrap();
             self.last_id = flusher.ids.end - 1;
             self.apply(splice, root, replay);
@@ -255,8 +256,12 @@ fn edits_between(before: &SortedSet, after: &SortedSet, members: &BTreeSet<Vec<u
 fn a_sorted_set_in_parts_equals_one_in_memory() {
     const SCORES: [f64; 6] = [0.0, -0.0, f64::INFINITY, f64::NEG_INFINITY, 1.5, -1.5];
     let mut returns = 0;
-    for seed in 0..12 {
+    for seed in 0..20 {
         let (mut rng, mut fixture) = (Rng::new(seed), Fixture::new());
+        // A set returns to memory below half a leaf, which takes leaves that are much larger than a member.
+        if seed >= 12 {
+            fixture.sizes = Sizes::of_leaf(200);
+        }
         let limits = Limits { entries: 0, value: 0, seed };
         let [mut plain, mut set, mut replay] = [(); 3].map(|()| SortedSet::sized(1, 1, &limits));
         [&mut plain, &mut set, &mut replay].into_iter().for_each(|set| _ = set.insert(b"", 0.0, &limits));
