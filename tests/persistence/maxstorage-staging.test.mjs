@@ -51,11 +51,7 @@ function written(config, options = {}, seed = 1) {
 function assertIntact(place, digest) {
   assert.equal(place.db.call("DEBUG", "DIGEST"), digest);
   place.pass(10_000);
-  const parts = ["stored_values_bytes", "stored_values_orphaned_bytes", "stored_keys_page_bytes"];
-  assert.equal(
-    place.size,
-    parts.reduce((sum, part) => sum + place.info(part), 0),
-  );
+  assert.equal(place.reportedSize(), place.size);
 }
 
 for (const [kind, config, loadOnDemand] of [
@@ -99,7 +95,7 @@ test("if the store takes only some of the pages, the open changes nothing unless
   const unlimited = place.copy();
   const { put } = unlimited.counted(() => unlimited.wake());
   let failures = 0;
-  for (const share of [0.01, 0.2, 0.4, 0.7]) {
+  for (const share of [0.01, 0.05, 0.2, 0.4, 0.7]) {
     const limited = place.copy();
     limited.onCall = (call) => assert.ok(call !== "put" || limited.calls.put < share * put, "disk full");
     try {

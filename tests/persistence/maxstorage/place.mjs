@@ -38,6 +38,9 @@ function valueTable(place) {
   };
 }
 
+/** Each start has another seed, as in production, but the same one in every run of a file. */
+let starts = 0;
+
 export class Place {
   now = 1_800_000_000_000;
   objects = new Map();
@@ -85,7 +88,8 @@ export class Place {
     const config = { appendfsync: "always", maxstorage: "1gb", ...DEBUG, ...this.options.config, ...options.config };
     const storage = { description: "memory", open: () => store };
     const prepared = (instance) => (instance.onSchedule = () => {});
-    return (this.db = openSync({ ...this.options, ...options, config, storage, prepared, now: () => this.now }));
+    const seed = [1, ++starts];
+    return (this.db = openSync({ seed, ...this.options, ...options, config, storage, prepared, now: () => this.now }));
   }
 
   sleep() {
@@ -103,6 +107,16 @@ export class Place {
       instance.persistence.pump();
     }
     this.now = end;
+  }
+
+  /** The size of the store according to INFO. Any command may move data out, so this repeats until INFO has not. */
+  reportedSize() {
+    const names = ["stored_values_bytes", "stored_values_orphaned_bytes", "stored_keys_page_bytes"];
+    for (;;) {
+      let bytes = 0;
+      const calls = this.counted(() => names.forEach((name) => (bytes += this.info(name))));
+      if (calls.put + calls.delete === 0) return bytes;
+    }
   }
 
   /** A number from INFO. */
