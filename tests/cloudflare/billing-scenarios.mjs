@@ -58,6 +58,9 @@ const range = (length) => Array.from({ length }, (_, at) => at);
 const expiring = (db, count, firstMs) =>
   Promise.all(range(count).map((at) => db.set(`key:${at}`, "x", { px: firstMs + 100 * (count - at) })));
 
+/** Waits for the alarm of a blocked command. If the first use set none, a later one would pay for the alarm's table. */
+const untilBlocked = () => until("an alarm", () => ownMeters().some(({ alarmAt }) => alarmAt < Infinity));
+
 /** Each scenario gets a client of its own object. `round` counts the wake-ups. */
 const scenarios = {
   "A read": ({ db }) => db.get("key"),
@@ -74,7 +77,7 @@ const scenarios = {
   "Changing a parameter or a user": ({ db, round }) => db.call("CONFIG", "SET", "hz", 11 + round),
   "`transaction()` with `WATCH`": ({ db }) => db.transaction("key", (_, multi) => multi.incr("key")),
   "A blocking command, and the write that ends it": ({ db }) =>
-    Promise.all([db.blpop("queue", 3_600), scheduler.wait(50).then(() => db.rpush("queue", "job"))]),
+    Promise.all([db.blpop("queue", 3_600), untilBlocked().then(() => db.rpush("queue", "job"))]),
   async "A subscription, and a message for it"({ db }) {
     let hasMessage = false;
     const subscription = await db.subscribe("news", () => (hasMessage = true));
@@ -148,7 +151,7 @@ const scenarios = {
   async "Chat: `say()`, and `listen()` for one new message"({ db }) {
     const room = chatRoom(db);
     const messages = room.listen(new AbortController().signal, 0);
-    await Promise.all([messages.next(), scheduler.wait(200).then(() => room.say("ada", "hello"))]);
+    await Promise.all([messages.next(), untilBlocked().then(() => room.say("ada", "hello"))]);
     await messages.return();
   },
   async "Work queue: one job"({ db }) {
