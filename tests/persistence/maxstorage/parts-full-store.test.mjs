@@ -4,7 +4,7 @@ import { isolate } from "../../../dist/storage/internal/space-limit.js";
 import { sampledTest } from "../../memory/support/selection.mjs";
 import { Simulation } from "../../memory/support/simulation.mjs";
 import { SqliteDisk } from "../../simulator/sqlite-disk.mjs";
-import { DEBUG, MB, range, text } from "./place.mjs";
+import { MB, range, text } from "./place.mjs";
 import { addJobs, idOf, job, QUEUES } from "./queues.mjs";
 
 const test = sampledTest(/^(?:LPOP|XDEL|ZPOPMIN|deleting|compacting|folding) /);
@@ -40,7 +40,7 @@ class CheckedObject {
   async open() {
     this.db?.instance.close();
     this.disk.restart();
-    const config = { ...DEBUG, maxstorage: "500mb", "maxmemory-policy": "noeviction", appendfsync: "always" };
+    const config = { maxstorage: "500mb", "maxmemory-policy": "noeviction", appendfsync: "always" };
     const options = { storage: this.disk.storage, memoryLimit: 32 * MB, loadOnDemand: true, config };
     this.db = await this.simulation.open(options);
   }
